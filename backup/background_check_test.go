@@ -46,8 +46,12 @@ func (f *fixture) stepInTime(s *Service) error {
 	f.index++
 	began := time.Now()
 	err := s.step(f.t.Context(), f.t.Context())
-	if took := time.Since(began); took > time.Minute || f.w.lastIndex != f.index {
-		f.t.Errorf("after %v, the backup is at %d of %d: %v", took, f.w.lastIndex, f.index, err)
+	took := time.Since(began)
+	if took > time.Minute {
+		f.t.Errorf("duration of the step: got %v, want at most a minute (error: %v)", took, err)
+	}
+	if f.w.lastIndex != f.index {
+		f.t.Errorf("index of the backup: got %v, want %v (error: %v)", f.w.lastIndex, f.index, err)
 	}
 	return err
 }
@@ -68,8 +72,11 @@ func TestPointsContinueDuringUpkeep(t *testing.T) {
 						time.Sleep(pause)
 					}
 				}
-				if link.delayed.Load() == 0 || time.Since(s.verifiedAt) > 2*day {
-					t.Errorf("%d requests were slow, and the last check was at %v", link.delayed.Load(), s.verifiedAt)
+				if link.delayed.Load() == 0 {
+					t.Error("slow requests: got 0, want at least 1")
+				}
+				if age := time.Since(s.verifiedAt); age > 2*day {
+					t.Errorf("age of the last check: got %v, want at most %v", age, 2*day)
 				}
 				f.wantBlocks(1)
 			})

@@ -23,8 +23,11 @@ func listOf(t rapid.TB, n int, length func(i int) uint64) []ombackup.BlockPage {
 		}
 	})
 	pages, readErr := ombackup.ReadBlocks(bufio.NewReader(&list))
-	if err != nil || readErr != nil {
-		t.Fatal(err, readErr)
+	if err != nil {
+		t.Fatalf("writing the list: got error %v, want none", err)
+	}
+	if readErr != nil {
+		t.Fatalf("reading the list: got error %v, want none", readErr)
 	}
 	return pages
 }
@@ -58,8 +61,13 @@ func TestCatalog(t *testing.T) {
 		for _, step := range []int{rapid.IntRange(2, 5).Draw(t, "step"), 1} {
 			addLacking(c, listOf(t, len(lengths), func(i int) uint64 { return lengths[i] * uint64(max(0, 1-i%step)) }),
 				func(p piece, pack *backuppb.Pack) {
-					if _, twice := want[p]; twice || pack.Size+p.storedSize() > packSize {
-						t.Fatalf("%+v is sent twice, or does not fit", p)
+					_, twice := want[p]
+					if twice {
+						t.Fatalf("%+v is sent twice, want once", p)
+					}
+					if pack.Size+p.storedSize() > packSize {
+						t.Fatalf("size of the pack with %+v: got %v, want at most %v",
+							p, pack.Size+p.storedSize(), packSize)
 					}
 					want[p] = where{pack, pack.Size}
 				})

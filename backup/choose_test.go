@@ -46,8 +46,10 @@ func TestChooseUpTo(t *testing.T) {
 		got, _, err := chooseUpTo(append(daysAgo(now, 0, x.original...), daysAgo(now, 1, x.restored...)...),
 			succession{1: {0: x.seen}}, limit)
 		_, ambiguous := errors.AsType[*AmbiguousError](err)
-		if ambiguous != (x.want == refused) || (!ambiguous && now.Sub(got.Time) != time.Duration(x.want)*day) {
-			t.Errorf("%s: %v ago, %v", name, now.Sub(got.Time), err)
+		if ambiguous != (x.want == refused) {
+			t.Errorf("%v: got error %v, want a refusal as ambiguous: %v", name, err, x.want == refused)
+		} else if !ambiguous && now.Sub(got.Time) != time.Duration(x.want)*day {
+			t.Errorf("%v: age of the point: got %v, want %v days (error: %v)", name, now.Sub(got.Time), x.want, err)
 		}
 	}
 }

@@ -22,8 +22,10 @@ func TestPointsAreIncompleteUntilALostBlockReturns(t *testing.T) {
 	f.wantBlocks(1, 2, 4, 5, 6)
 	restarted, err := NewWriter(t.Context(), f.store, f.repo, f.cfg)
 	must(t, err)
-	if !restarted.completeUpTo.IsZero() || len(f.intact()) != 1 {
-		t.Errorf("the backup is complete up to %v, with the intact points %v", restarted.completeUpTo, f.intact())
+	if !restarted.completeUpTo.IsZero() {
+		t.Errorf("the backup is complete up to %v, want the zero time", restarted.completeUpTo)
+	} else if intact := f.intact(); len(intact) != 1 {
+		t.Errorf("intact points: got %v, want one", intact)
 	}
 	f.lost = 0
 	must(t, f.round())
@@ -64,8 +66,11 @@ func TestNextPointHasWhatAFailedRoundHasStored(t *testing.T) {
 	f.failure = nil
 	must(t, f.round(8))
 	f.wantBlocks(1, 6, 7, 8)
-	if ofPack == nil || ofPoint == nil {
-		t.Errorf("the failed rounds have returned %v and %v", ofPack, ofPoint)
+	if ofPack == nil {
+		t.Error("the round whose pack fails: got no error, want one")
+	}
+	if ofPoint == nil {
+		t.Error("the round whose point fails: got no error, want one")
 	}
 }
 
@@ -124,8 +129,10 @@ func TestDamagedMetadataIsFoundAndReplaced(t *testing.T) {
 	f.metadata = maxMetadataInPoint + 1
 	must(t, f.round(1))
 	f.damage(f.newest().Metadata()[0].Name)
-	if c, err := f.w.Check(t.Context()); len(c.Damage) != 1 || len(f.intact()) != 0 {
-		t.Errorf("the check finds %v, and %v are intact: %v", c.Damage, f.intact(), err)
+	if c, err := f.w.Check(t.Context()); len(c.Damage) != 1 {
+		t.Errorf("damage: got %v, want one finding (error: %v)", c.Damage, err)
+	} else if intact := f.intact(); len(intact) != 0 {
+		t.Errorf("intact points: got %v, want none (error: %v)", intact, err)
 	}
 	must(t, f.round())
 	if len(f.intact()) != 1 {

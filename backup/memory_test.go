@@ -48,8 +48,12 @@ func BenchmarkTenMillionBlocks(b *testing.B) {
 	}
 	round := func(w *Writer, step string, base bool, blocks uint64) {
 		must(w.Round(b.Context(), false))
-		if sent, _ := w.Progress(); sent != blocks*madeUpBlock || w.Last().IsBase() != base {
-			b.Fatalf("%s: %d bytes were sent for %s", step, sent, w.Last().Name())
+		sent, _ := w.Progress()
+		if sent != blocks*madeUpBlock {
+			b.Fatalf("%v: bytes sent for %v: got %v, want %v", step, w.Last().Name(), sent, blocks*madeUpBlock)
+		}
+		if w.Last().IsBase() != base {
+			b.Fatalf("%v: IsBase of %v: got %v, want %v", step, w.Last().Name(), w.Last().IsBase(), base)
 		}
 		var used syscall.Rusage
 		must(syscall.Getrusage(syscall.RUSAGE_SELF, &used))

@@ -44,8 +44,11 @@ func TestLargePointIsReadInParts(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := readPoint(t.Context(), repo, name, size, withBlocks)
-		if got != nil || !errors.Is(err, backend.ErrDamaged) {
-			t.Errorf("a point that ends after %d bytes: %v", length, err)
+		if got != nil {
+			t.Errorf("a point that ends after %v bytes: got %v, want nil", length, got)
+		}
+		if !errors.Is(err, backend.ErrDamaged) {
+			t.Errorf("a point that ends after %v bytes: got error %v, want %v", length, err, backend.ErrDamaged)
 		}
 	}
 }

@@ -120,8 +120,10 @@ func TestRefusedBaseKeepsItsPacksUnlessItIsJunk(t *testing.T) {
 	junk := Point{Time: time.Now(), chain: chain{start: stampOf(time.Now()), parent: noParent}}
 	f.files[junk.Name()] = f.files[all[0].Name()]
 	f.failOn(http.MethodGet, junk.Name(), http.StatusForbidden)
-	if _, err := f.w.Check(t.Context()); err != nil || !slices.Equal(f.intact(), all) {
-		t.Errorf("%d of %d points are intact: %v", len(f.intact()), len(all), err)
+	if _, err := f.w.Check(t.Context()); err != nil {
+		t.Errorf("Check: got error %v, want none", err)
+	} else if intact := f.intact(); !slices.Equal(intact, all) {
+		t.Errorf("intact points: got %v, want %v", intact, all)
 	}
 }
 

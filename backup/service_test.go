@@ -53,8 +53,10 @@ func TestRestoreReturnsTheStoreThatRuns(t *testing.T) {
 				must(t, f.step(2+block))
 			}
 			revert()
-			if err := f.step(5); err == nil || !strings.Contains(err.Error(), "a clone of this store") {
-				t.Errorf("the warning is %v", err)
+			if err := f.step(5); err == nil {
+				t.Error("got no warning, want one about a clone")
+			} else if !strings.Contains(err.Error(), "a clone of this store") {
+				t.Errorf("got error %q, want it to contain %q", err, "a clone of this store")
 			}
 			f.wantBlocks(1, 5)
 			numbers := map[Point]bool{}
@@ -85,8 +87,10 @@ func TestBackupWithoutTheKeyOfAnotherGatewayIsIncomplete(t *testing.T) {
 	f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: []string{"k1:1", "k2:2"}}} // k2 is not used yet
 	must(t, f.step(1))
 	f.gateways = append(f.gateways, &ompb.AnnounceGateway{EncryptionKeys: []string{"k2:2", "k1:1"}})
-	if err := f.step(2); err == nil || !strings.Contains(err.Error(), `"k2"`) {
-		t.Errorf("the error is %v", err)
+	if err := f.step(2); err == nil {
+		t.Error("got no error, want one about the key k2")
+	} else if !strings.Contains(err.Error(), `"k2"`) {
+		t.Errorf("got error %q, want it to contain %q", err, `"k2"`)
 	}
 	f.wantBlocks(1, 2)
 }
@@ -255,8 +259,10 @@ func TestStopWithAFailedSearchSaysThatThePointWasMade(t *testing.T) {
 		s.cfg.To, s.stop, s.beginShutdown, s.finished = "repository", func() {}, func() {}, make(chan error, 1)
 		s.leased.Store(true)
 		s.finished <- f.stop(s)
-		if err := s.Shutdown(); err == nil || !strings.HasPrefix(err.Error(), "the final restore point was made") {
-			t.Errorf("the error is %v", err)
+		if err := s.Shutdown(); err == nil {
+			t.Error("Shutdown: got no error, want one")
+		} else if !strings.HasPrefix(err.Error(), "the final restore point was made") {
+			t.Errorf("Shutdown: got error %q, want it to start with %q", err, "the final restore point was made")
 		}
 	}
 }

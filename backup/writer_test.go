@@ -124,8 +124,10 @@ func TestDamageBreaksAllLaterPoints(t *testing.T) {
 	for name, want := range intactWithout {
 		content, err := os.ReadFile(name)
 		must(t, errors.Join(err, os.WriteFile(name, make([]byte, len(content)), 0o600)))
-		if v, err := Verify(t.Context(), u.repo, points, func(int) {}); err != nil || len(v.Intact) != want {
-			t.Errorf("with damage in %s, %d points are intact instead of %d: %v", name, len(v.Intact), want, err)
+		if v, err := Verify(t.Context(), u.repo, points, func(int) {}); err != nil {
+			t.Errorf("with damage in %v: got error %v, want none", name, err)
+		} else if len(v.Intact) != want {
+			t.Errorf("with damage in %v: intact points: got %v, want %v", name, len(v.Intact), want)
 		}
 		must(t, os.WriteFile(name, content, 0o600))
 	}

@@ -73,8 +73,12 @@ func TestRebuildCopiesAllThatCanBeRead(t *testing.T) {
 	disk.SetHook(nil)
 	r.succeeds(r.reconcile(1, nil, 0))
 	r.check(1, blocks)
-	if after := r.listed(1); before != 1 || after != 2 {
-		t.Errorf("%d blocks count before the repair and %d after it, want 1 and 2", before, after)
+	after := r.listed(1)
+	if before != 1 {
+		t.Errorf("blocks that count before the repair: got %v, want 1", before)
+	}
+	if after != 2 {
+		t.Errorf("blocks that count after the repair: got %v, want 2", after)
 	}
 }
 
@@ -110,8 +114,10 @@ func TestNoUnreadableFileStopsTheStart(t *testing.T) {
 	}
 	for _, name := range names {
 		r.restartWithBadSector(name, 0)
-		if err := r.has(0, 1, data); err != nil || r.dn[0].ID() != id {
-			t.Errorf("%s: the id is %s instead of %s, or %v", name, r.dn[0].ID(), id, err)
+		if err := r.has(0, 1, data); err != nil {
+			t.Errorf("%v: the block: got error %v, want none", name, err)
+		} else if r.dn[0].ID() != id {
+			t.Errorf("%v: id: got %v, want %v", name, r.dn[0].ID(), id)
 		}
 	}
 }

@@ -94,12 +94,20 @@ func TestBlockTokens(t *testing.T) {
 						if c.tokens.list == nil && c.tokens.write != nil && method != "Write" {
 							continue // only Write checks the length
 						}
-						if want == "" && err != nil || want != "" && !errors.Is(err, want) {
-							t.Errorf("secure %t, %s %s: %v, want %q", secure, name, method, err, want)
+						if want == "" && err != nil {
+							t.Errorf("secure %v, %v %v: got error %v, want none", secure, name, method, err)
+						}
+						if want != "" && !errors.Is(err, want) {
+							t.Errorf("secure %v, %v %v: got error %v, want %v", secure, name, method, err, want)
 						}
 					}
-					if readErr != nil && len(payload) > 0 || listErr != nil && list != nil {
-						t.Errorf("secure %t, %s: a result was returned with the error", secure, name)
+					if readErr != nil && len(payload) > 0 {
+						t.Errorf("secure %v, %v: Read: got %v bytes with the error %v, want none",
+							secure, name, len(payload), readErr)
+					}
+					if listErr != nil && list != nil {
+						t.Errorf("secure %v, %v: List: got %v with the error %v, want nil",
+							secure, name, list, listErr)
 					}
 				}
 			}
@@ -143,8 +151,10 @@ func TestBlockTokensExpire(t *testing.T) {
 		t.Errorf("at the end: %v", err)
 	}
 	ahead.Store(int64(time.Hour + 2*blocktoken.Skew))
-	if err := read(); !errors.Is(err, ozerr.BlockTokenRefused) || !strings.Contains(err.Error(), "expired") {
-		t.Errorf("after the end: %v", err)
+	if err := read(); !errors.Is(err, ozerr.BlockTokenRefused) {
+		t.Errorf("after the end: got error %v, want %v", err, ozerr.BlockTokenRefused)
+	} else if !strings.Contains(err.Error(), "expired") {
+		t.Errorf("after the end: got error %q, want it to contain %q", err, "expired")
 	}
 }
 
@@ -187,7 +197,7 @@ func TestPagesAreGuarded(t *testing.T) {
 			}
 			_ = resp.Body.Close()
 			if ok := resp.StatusCode == http.StatusOK; ok != (free || token != "") {
-				t.Errorf("%s with %q: %d", path, token, resp.StatusCode)
+				t.Errorf("%v with %q: got status %v, want success: %v", path, token, resp.StatusCode, !ok)
 			}
 		}
 	}

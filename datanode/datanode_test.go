@@ -323,8 +323,10 @@ func TestReadyIsNotRebuilt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := resp.Body.Close(); err != nil || resp.StatusCode != want {
-			t.Errorf("%s, %v; want %d", resp.Status, err, want)
+		if err := resp.Body.Close(); err != nil {
+			t.Errorf("closing the body: got error %v, want none", err)
+		} else if resp.StatusCode != want {
+			t.Errorf("status: got %v, want %v", resp.StatusCode, want)
 		}
 	}
 	om.until(t, "an answer before it", func(hb *dnpb.Heartbeat) bool { return hb.Sequence > 1 })
@@ -353,8 +355,11 @@ func TestPages(t *testing.T) {
 		if err := errors.Join(err, resp.Body.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if resp.StatusCode != 200 || !strings.Contains(string(body), want) {
-			t.Errorf("%s: %s %s", path, resp.Status, body)
+		if resp.StatusCode != 200 {
+			t.Errorf("%v: status: got %v, want 200\n%s", path, resp.StatusCode, body)
+		}
+		if !strings.Contains(string(body), want) {
+			t.Errorf("%v: body: got %q, want it to contain %q", path, body, want)
 		}
 	}
 	http.DefaultClient.CloseIdleConnections()
@@ -370,18 +375,24 @@ func TestRestartKeepsIdentityAndBlocks(t *testing.T) {
 	id := &commonpb.BlockID{Container: 1, Local: 1}
 	put(t, s, id, []byte("hello"))
 	om.until(t, "the cluster", func(hb *dnpb.Heartbeat) bool { return hb.ClusterId == "CID-1" })
-	if _, err := datanode.Open(cfg, nil, zerolog.Nop()); err == nil || !strings.Contains(err.Error(), "another datanode uses it") {
-		t.Fatalf("two on one directory: %v", err)
+	if _, err := datanode.Open(cfg, nil, zerolog.Nop()); err == nil {
+		t.Fatal("two on one directory: got no error, want one")
+	} else if !strings.Contains(err.Error(), "another datanode uses it") {
+		t.Fatalf("two on one directory: got error %q, want it to contain %q", err, "another datanode uses it")
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	again := start(t, cfg, om)
 	if again.ID() != s.ID() {
-		t.Fatal("the id changed")
+		t.Fatalf("id after the restart: got %v, want %v", again.ID(), s.ID())
 	}
-	if _, p, err := again.Read(ctx, &dnpb.ReadRequest{Block: id, Length: 5}, nil); err != nil || string(p) != "hello" {
-		t.Fatalf("%q %v", p, err)
+	_, p, err := again.Read(ctx, &dnpb.ReadRequest{Block: id, Length: 5}, nil)
+	if err != nil {
+		t.Fatalf("Read: got error %v, want none", err)
+	}
+	if string(p) != "hello" {
+		t.Fatalf("Read: got %q, want %q", p, "hello")
 	}
 }
 
@@ -508,8 +519,11 @@ func TestDirectoriesThatAreRefused(t *testing.T) {
 				_ = s.Close()
 				t.Fatal("Open has accepted the directories, want an error")
 			}
-			if !strings.Contains(err.Error(), "refused") || !strings.Contains(err.Error(), cfg.Dirs[1]) {
-				t.Fatalf("the error doesn't say what is wrong: %v", err)
+			if !strings.Contains(err.Error(), "refused") {
+				t.Fatalf("Open: got error %q, want it to contain %q", err, "refused")
+			}
+			if !strings.Contains(err.Error(), cfg.Dirs[1]) {
+				t.Fatalf("Open: got error %q, want it to contain %q", err, cfg.Dirs[1])
 			}
 		})
 	}
@@ -532,8 +546,11 @@ func TestDamagedIDFilesAreRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	names, err := filepath.Glob(filepath.Join(cfg.Dirs[0], "*.copy"))
-	if err != nil || len(names) != 3 {
-		t.Fatalf("copies %q, %v", names, err)
+	if err != nil {
+		t.Fatalf("copies: got error %v, want none", err)
+	}
+	if len(names) != 3 {
+		t.Fatalf("copies: got %q, want 3", names)
 	}
 	for _, copied := range names {
 		for _, name := range []string{copied, strings.TrimSuffix(copied, ".copy")} {
@@ -593,7 +610,7 @@ func TestNewDiskJoins(t *testing.T) {
 	}
 	cfg.Dirs = []string{two[1], two[0]}
 	if again := start(t, cfg); again.ID() != s.ID() {
-		t.Fatal("the id changed")
+		t.Fatalf("id after the restart: got %v, want %v", again.ID(), s.ID())
 	}
 }
 
@@ -653,8 +670,10 @@ func TestOMStateSurvivesRestart(t *testing.T) {
 	}
 	later := newOM()
 	start(t, cfg, later)
-	if hb := later.until(t, "it reports", anyBeat); hb.Recovery != 6 || hb.Acknowledged != 91 {
-		t.Errorf("after the restart: recovery %d entry %d", hb.Recovery, hb.Acknowledged)
+	if hb := later.until(t, "it reports", anyBeat); hb.Recovery != 6 {
+		t.Errorf("after the restart: recovery: got %v, want 6", hb.Recovery)
+	} else if hb.Acknowledged != 91 {
+		t.Errorf("after the restart: acknowledged entry: got %v, want 91", hb.Acknowledged)
 	}
 }
 

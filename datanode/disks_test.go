@@ -113,8 +113,11 @@ func TestHungDisk(t *testing.T) {
 		t.Error("the page doesn't say why the disk failed")
 	}
 	body := page(t, s, "/metrics")
-	if !strings.Contains(body, `ozone_datanode_disk_failed{dir="`+cfg.Dirs[0]+`"} 1`) || !strings.Contains(body, "ozone_datanode_disk_checks_total") {
-		t.Errorf("want metrics of the failed disk and of the checks, got:\n%s", body)
+	if !strings.Contains(body, `ozone_datanode_disk_failed{dir="`+cfg.Dirs[0]+`"} 1`) {
+		t.Errorf("want the metric of the failed disk %v, got:\n%v", cfg.Dirs[0], body)
+	}
+	if !strings.Contains(body, "ozone_datanode_disk_checks_total") {
+		t.Errorf("want the metric ozone_datanode_disk_checks_total, got:\n%v", body)
 	}
 	if err := s.Ready(); err != nil {
 		t.Error(err)
@@ -147,8 +150,10 @@ func TestDiskHangsAtFirstContact(t *testing.T) {
 	defer close(thaw)
 	om.until(t, "the cluster", func(hb *dnpb.Heartbeat) bool { return hb.ClusterId != "" })
 	om.until(t, "another one", anyBeat)
-	if id, err := vfs.ReadFile(disks, filepath.Join(cfg.Dirs[1], "cluster.id"), 100); err != nil || string(id) != "CID-1\n" {
-		t.Errorf("on the other disk: %q %v", id, err)
+	if id, err := vfs.ReadFile(disks, filepath.Join(cfg.Dirs[1], "cluster.id"), 100); err != nil {
+		t.Errorf("cluster.id on the other disk: got error %v, want none", err)
+	} else if string(id) != "CID-1\n" {
+		t.Errorf("cluster.id on the other disk: got %q, want %q", id, "CID-1\n")
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
@@ -246,8 +251,10 @@ func TestMissingDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if hb := om.until(t, "the missing disk", out); len(hb.Containers) == 0 || len(hb.Containers) == 20 {
-			t.Errorf("%d containers", len(hb.Containers))
+		if hb := om.until(t, "the missing disk", out); len(hb.Containers) == 0 {
+			t.Error("with a missing disk: containers: got 0, want at least 1")
+		} else if len(hb.Containers) == 20 {
+			t.Error("with a missing disk: containers: got all 20, want fewer")
 		}
 		if again.ID() != s.ID() {
 			t.Errorf("got datanode %s, want %s", again.ID(), s.ID())
@@ -280,8 +287,10 @@ func TestMissingDisk(t *testing.T) {
 	}
 	om = newOM()
 	start(t, cfg, om)
-	if hb := om.until(t, "anything", anyBeat); hb.Disks[0].Failed || hb.Disks[1].Failed {
-		t.Errorf("a disk that was said to be new: %v", hb.Disks)
+	if hb := om.until(t, "anything", anyBeat); hb.Disks[0].Failed {
+		t.Errorf("after a disk was said to be new: disk 0: got %v, want it not failed", hb.Disks[0])
+	} else if hb.Disks[1].Failed {
+		t.Errorf("after a disk was said to be new: disk 1: got %v, want it not failed", hb.Disks[1])
 	}
 	if _, err := os.Stat(filepath.Join(cfg.Dirs[1], "new")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file that declares the disk new: got %v, want it to be removed", err)
@@ -366,8 +375,11 @@ func TestRealFullDisk(t *testing.T) {
 		t.Helper()
 		for local, data := range stored {
 			_, got, err := s.Read(ctx, &dnpb.ReadRequest{Block: &commonpb.BlockID{Container: 1, Local: local}, Length: 1 << 20}, nil)
-			if err != nil || !bytes.Equal(got, data) {
-				t.Fatalf("%s: block %d: %v", when, local, err)
+			if err != nil {
+				t.Fatalf("%v: block %v: got error %v, want none", when, local, err)
+			}
+			if !bytes.Equal(got, data) {
+				t.Fatalf("%v: block %v: got %d bytes that differ from the %d wanted", when, local, len(got), len(data))
 			}
 		}
 	}
@@ -375,8 +387,11 @@ func TestRealFullDisk(t *testing.T) {
 	for err = nil; err == nil && local < 100; local++ {
 		err = store(local)
 	}
-	if !errors.Is(err, ozerr.DiskFull) || len(stored) < 20 {
-		t.Fatalf("after %d blocks: %v", len(stored), err)
+	if !errors.Is(err, ozerr.DiskFull) {
+		t.Fatalf("after %v blocks: got error %v, want %v", len(stored), err, ozerr.DiskFull)
+	}
+	if len(stored) < 20 {
+		t.Fatalf("stored blocks: got %v, want at least 20", len(stored))
 	}
 	intact("at the reserve")
 

@@ -77,8 +77,10 @@ func TestOnlyALeaderResumesTheExpiryOfQuarantine(t *testing.T) {
 	for _, om := range []fixedAnswer{{leader: true, deletionsStopped: true}, {}} {
 		beat(om)
 		noError(t, s.store.Maintain(t.Context(), time.Now().AddDate(1, 0, 0)))
-		if reports, _, _ := s.store.Reports(0); len(reports) != 1 || reports[0].Quarantined != 1 {
-			t.Errorf("after the answer %+v, the reports are %v", om, reports)
+		if reports, _, _ := s.store.Reports(0); len(reports) != 1 {
+			t.Errorf("after the answer %+v: reports: got %v, want one", om, reports)
+		} else if reports[0].Quarantined != 1 {
+			t.Errorf("after the answer %+v: quarantined: got %v, want 1", om, reports[0].Quarantined)
 		}
 	}
 }
@@ -89,8 +91,12 @@ func TestHeartbeatsSayThatAComparisonIsUnfinished(t *testing.T) {
 	due, _ := newLink(s, nil).newHeartbeat(nil, false)
 	beat(fixedAnswer{leader: true})
 	<-asked
-	if running, _ := newLink(s, nil).newHeartbeat(nil, false); !due.Comparing || !running.Comparing {
-		t.Errorf("before the comparison: %t; during it: %t", due.Comparing, running.Comparing)
+	running, _ := newLink(s, nil).newHeartbeat(nil, false)
+	if !due.Comparing {
+		t.Error("Comparing before the comparison: got false, want true")
+	}
+	if !running.Comparing {
+		t.Error("Comparing during the comparison: got false, want true")
 	}
 }
 

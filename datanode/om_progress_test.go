@@ -14,8 +14,10 @@ func TestProgressOfOMNeverGoesBack(t *testing.T) {
 	}{
 		{omState{2, 9}, true, 10}, {omState{1, 99}, false, 10}, {omState{3, 99}, false, 10}, {omState{2, 11}, true, 11},
 	} {
-		if obeyed := l.acceptLeader(step.reported); obeyed != step.obeyed || l.get() != (omState{2, step.want}) {
-			t.Errorf("after %v: %v; the leader is obeyed: %t", step.reported, l.get(), obeyed)
+		if obeyed := l.acceptLeader(step.reported); obeyed != step.obeyed {
+			t.Errorf("after %v: the leader is obeyed: got %v, want %v", step.reported, obeyed, step.obeyed)
+		} else if got, want := l.get(), (omState{2, step.want}); got != want {
+			t.Errorf("after %v: state: got %v, want %v", step.reported, got, want)
 		}
 	}
 }

@@ -64,8 +64,12 @@ func TestANewLogKeepsADamagedBlock(t *testing.T) {
 func TestAFutileRepairWritesNothing(t *testing.T) {
 	r, data, _ := newLostUnitRig(t)
 	f := r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Locals = []uint64{1} }, 1)
-	if n := bytes.Count(r.logContent(0), data[:64]); n != 1 || f.GetCode() != string(ozerr.BlockNotFound) {
-		t.Errorf("the log has the beginning of the block %d times after %v", n, f)
+	n := bytes.Count(r.logContent(0), data[:64])
+	if n != 1 {
+		t.Errorf("copies of the block's beginning in the log: got %v, want 1\n%v", n, f)
+	}
+	if f.GetCode() != string(ozerr.BlockNotFound) {
+		t.Errorf("code of the repair: got %q, want %q\n%v", f.GetCode(), string(ozerr.BlockNotFound), f)
 	}
 }
 
@@ -87,8 +91,10 @@ func TestTheOnlyLogStaysWhileItHidesABlock(t *testing.T) {
 		}
 		return nil
 	})
-	if f := r.reconcile(0, nil); len(f.GetLost()) != 1 || !bytes.Contains(r.logContent(0), data) {
-		t.Errorf("the repair does not name the block, or has removed the bytes: %v", f)
+	if f := r.reconcile(0, nil); len(f.GetLost()) != 1 {
+		t.Errorf("blocks that the repair names as lost: got %v, want 1\n%v", len(f.GetLost()), f)
+	} else if !bytes.Contains(r.logContent(0), data) {
+		t.Errorf("the repair has removed the block's bytes, want them in the log\n%v", f)
 	}
 }
 
@@ -124,8 +130,10 @@ func TestAHiddenBlockDoesNotPreventHealing(t *testing.T) {
 	r.cfg[0].Nodes = asBackup{r.pool, r.node(1)}
 	r.start(0)
 	f := r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Sources[0].Id = ompb.BackupNode }, 1)
-	if !slices.Equal(f.GetLost(), []uint64{1}) || !bytes.Contains(r.logContent(0), hidden) {
-		t.Errorf("the repair does not name the hidden block, or has removed its bytes: %v", f)
+	if !slices.Equal(f.GetLost(), []uint64{1}) {
+		t.Errorf("lost blocks: got %v, want the hidden block 1\n%v", f.GetLost(), f)
+	} else if !bytes.Contains(r.logContent(0), hidden) {
+		t.Errorf("the repair has removed the hidden block's bytes, want them in the log\n%v", f)
 	}
 	r.stop(0)
 	r.start(0)
@@ -145,8 +153,11 @@ func TestTheOnlyLogIsHealedWithoutRoomForACopy(t *testing.T) {
 	r.cfg[0].Nodes = asBackup{r.pool, r.node(1)}
 	r.restartDamagedOnFullDisk()
 	f := r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Sources[0].Id = ompb.BackupNode }, 1)
-	if !slices.Equal(f.GetLost(), []uint64{1}) || f.GetReadable() {
-		t.Errorf("the repair does not name the lost block: %v", f)
+	if !slices.Equal(f.GetLost(), []uint64{1}) {
+		t.Errorf("lost blocks: got %v, want [1]\n%v", f.GetLost(), f)
+	}
+	if f.GetReadable() {
+		t.Errorf("readable: got true, want false\n%v", f)
 	}
 	r.check(0, map[uint64][]byte{2: saved})
 
@@ -179,8 +190,12 @@ func TestAReplicaIsHealedWithoutRoomForACopy(t *testing.T) {
 	r.closeContainer(0)
 	flip(t, r.cfg[0], rotten[:64])
 	r.restartDamagedOnFullDisk()
-	if f := r.reconcile(0, nil, 1); f.GetCode() != string(ozerr.DiskFull) || !f.GetReadable() {
-		t.Errorf("the repair does not say that only the new log is lacking: %v", f)
+	f := r.reconcile(0, nil, 1)
+	if f.GetCode() != string(ozerr.DiskFull) {
+		t.Errorf("code of the repair: got %q, want %q\n%v", f.GetCode(), string(ozerr.DiskFull), f)
+	}
+	if !f.GetReadable() {
+		t.Errorf("readable: got false, want true, as only the new log is lacking\n%v", f)
 	}
 	r.stop(0)
 	r.start(0)

@@ -87,8 +87,10 @@ func TestAReadErrorDoesNotCostTheOnlyCopy(t *testing.T) {
 		}
 		return nil
 	})
-	if f := r.reconcile(0, nil, 1); f == nil || len(f.Lost) > 0 {
-		t.Errorf("the result is %v", f)
+	if f := r.reconcile(0, nil, 1); f == nil {
+		t.Error("the repair has succeeded, want a failure")
+	} else if len(f.Lost) > 0 {
+		t.Errorf("lost blocks: got %v, want none", f.Lost)
 	}
 	disk.SetHook(nil)
 	r.check(0, r.blocks)

@@ -60,8 +60,11 @@ func TestUnreadLogIsReplacedOnlyByACompleteOne(t *testing.T) {
 		if hasGoodSource := slices.Contains(sources, 2); (err == nil) != hasGoodSource {
 			t.Errorf("the repair from %v: %v", sources, err)
 		}
-		if len(logs(r.cfg[0])) == 0 || !bytes.Contains(r.logContent(0), data) {
-			t.Fatalf("the repair from %v has erased the block", sources)
+		if len(logs(r.cfg[0])) == 0 {
+			t.Fatalf("the repair from %v has left no log, want one with the block", sources)
+		}
+		if !bytes.Contains(r.logContent(0), data) {
+			t.Fatalf("the repair from %v has erased the block, want it in the log", sources)
 		}
 	}
 }
@@ -100,8 +103,10 @@ func TestRepairReadsAWeakSectorOfTheIndexAgain(t *testing.T) {
 	zeroLog(r, 1, bytes.Index(r.logContent(1), data), 8)
 	r.start(1)
 	restartWithFaults(r, 0, failedReadsOf(".idx"))
-	if err := r.reconcile(0, nil, 1); err != nil || !bytes.Contains(r.logContent(0), data) {
-		t.Error("the repair has not kept the last good copy:", err)
+	if err := r.reconcile(0, nil, 1); err != nil {
+		t.Errorf("the repair: got error %v, want none", err)
+	} else if !bytes.Contains(r.logContent(0), data) {
+		t.Error("the repair has removed the last good copy, want it in the log")
 	}
 }
 
@@ -118,8 +123,10 @@ func TestRepairReadsAWeakSectorOfTheLogAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	restartWithFaults(r, 0, vfstest.BadSector(log, int64(bytes.Index(r.logContent(0), unlisted)-40)))
-	if err := r.reconcile(0, nil); err != nil || !bytes.Contains(r.logContent(0), unlisted) {
-		t.Error("the repair has not kept the block of a slow writer:", err)
+	if err := r.reconcile(0, nil); err != nil {
+		t.Errorf("the repair: got error %v, want none", err)
+	} else if !bytes.Contains(r.logContent(0), unlisted) {
+		t.Error("the repair has removed the block of a slow writer, want it in the log")
 	}
 }
 

@@ -93,8 +93,12 @@ func TestReconcileKeepsTheOnlyReplica(t *testing.T) {
 		t.Fatal("the repair without sources has succeeded, want a failure")
 	}
 	r.settled(1, "the replica as it was", unhealthy)
-	if st, err := os.Stat(names[0]); err != nil || st.Size() != int64(len(whole)-7<<20) {
-		t.Fatalf("the old log was replaced: %v %v", st, err)
+	st, err := os.Stat(names[0])
+	if err != nil {
+		t.Fatalf("the old log: got error %v, want none", err)
+	}
+	if st.Size() != int64(len(whole)-7<<20) {
+		t.Fatalf("the old log was replaced: size: got %v, want %v", st.Size(), int64(len(whole)-7<<20))
 	}
 	if f := r.reconcile(1, nil, 0); f != nil {
 		t.Fatal(f)

@@ -33,7 +33,9 @@ func TestEachLeaderHearsOfBadBlocks(t *testing.T) {
 	}
 	bad.repaired(1, []uint64{1})
 	bad.markDelivered(nil, 8)
-	if len(bad.next()) != 1 || bad.next()[0].Block.Local != 2 {
-		t.Errorf("the next leader gets %v", bad.next())
+	if got := bad.next(); len(got) != 1 {
+		t.Errorf("the next leader gets %v, want one block", got)
+	} else if local := bad.next()[0].Block.Local; local != 2 {
+		t.Errorf("the next leader gets block %v, want 2", local)
 	}
 }

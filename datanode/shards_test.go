@@ -97,8 +97,13 @@ func (r *shardRig) mustRead(from ...int) {
 	for local, want := range r.blocks {
 		b := &commonpb.Block{Id: &commonpb.BlockID{Container: 1, Local: local}, BlockLength: uint64(len(want)), Crc32C: crc32c.Sum(want)}
 		got := make([]byte, len(want))
-		if err := c.ReadStripes(b, r.scheme, holders).ReadAt(r.t.Context(), got, 0); err != nil || !bytes.Equal(got, want) {
-			r.t.Fatalf("block %d from the shards %v of %v: %v", local, from, r.scheme, err)
+		err := c.ReadStripes(b, r.scheme, holders).ReadAt(r.t.Context(), got, 0)
+		if err != nil {
+			r.t.Fatalf("block %v from the shards %v of %v: got error %v, want none", local, from, r.scheme, err)
+		}
+		if !bytes.Equal(got, want) {
+			r.t.Fatalf("block %v from the shards %v of %v: got %d bytes that differ from the %d wanted",
+				local, from, r.scheme, len(got), len(want))
 		}
 	}
 }
@@ -149,8 +154,10 @@ func TestShardsAreRebuilt(t *testing.T) {
 		lost, left := pair[:2], pair[2:]
 		r.wipe(lost[0])
 		r.wipe(lost[1])
-		if f := r.build(lost[0], r.scheme, left[0]); f.GetCode() != string(ozerr.BlockNotFound) || len(f.Lost) < 3 {
-			t.Fatalf("from one shard: %v", f)
+		if f := r.build(lost[0], r.scheme, left[0]); f.GetCode() != string(ozerr.BlockNotFound) {
+			t.Fatalf("from one shard: code: got %q, want %q\n%v", f.GetCode(), string(ozerr.BlockNotFound), f)
+		} else if len(f.Lost) < 3 {
+			t.Fatalf("from one shard: lost blocks: got %v, want at least 3\n%v", len(f.Lost), f)
 		}
 		for _, i := range lost {
 			if f := r.build(i, r.scheme, left...); f != nil {

@@ -141,8 +141,10 @@ func TestClosingWaitsForEveryReplica(t *testing.T) {
 	until(t, nodes, "every node has the order", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *fakeNode) bool { return len(n.taken) == 0 })
 	})
-	if again := s.currentTerm().orders.Pending("dn1", time.Now().Add(time.Hour), 8); len(again) != 1 || again[0].Id != nodes[0].taken[0].Id {
-		t.Errorf("later the order is not repeated: %v", again)
+	if again := s.currentTerm().orders.Pending("dn1", time.Now().Add(time.Hour), 8); len(again) != 1 {
+		t.Errorf("later the orders %v are pending, want one to be repeated", again)
+	} else if again[0].Id != nodes[0].taken[0].Id {
+		t.Errorf("the id of the repeated order: got %v, want %v", again[0].Id, nodes[0].taken[0].Id)
 	}
 	for i, n := range nodes {
 		n.report(id, dnpb.ContainerState_CLOSING, 0)

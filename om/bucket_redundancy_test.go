@@ -35,8 +35,10 @@ func TestTheSchemeOfABucket(t *testing.T) {
 		{"TWO", "none", "", ozerr.InvalidArgument},
 	} {
 		resp, err := s.Submit(testContext(t), setScheme(ref, c.replication, c.scheme))
-		if b := resp.GetBucket(); !errors.Is(err, c.err) || (err == nil && b.Replication+" "+b.Scheme != c.want) {
-			t.Errorf("%+v: got %v, %v", c, b, err)
+		if b := resp.GetBucket(); !errors.Is(err, c.err) {
+			t.Errorf("%+v: got %v, want %v", c, err, c.err)
+		} else if err == nil && b.Replication+" "+b.Scheme != c.want {
+			t.Errorf("%+v: got the replication and scheme %q, want %q", c, b.Replication+" "+b.Scheme, c.want)
 		}
 	}
 	if c := containerInfo(t, s, l.Id.Container); c.State == dnpb.ContainerState_OPEN {
@@ -53,8 +55,12 @@ func TestSchemesGetTheirOwnContainers(t *testing.T) {
 	for range 2 {
 		for _, op := range []*ompb.AllocateBlocks{{}, {Scheme: "none"}, {Scheme: "auto"}, {Scheme: "auto", FixedScheme: true}} {
 			id := submit(t, s, &ompb.Request{Op: &ompb.Request_AllocateBlocks{AllocateBlocks: op}}).GetLeases().Leases[0].Id.Container
-			if c := containerInfo(t, s, id); c.Scheme != op.Scheme || c.FixedScheme != op.FixedScheme {
-				t.Errorf("%v got container %v", op, c)
+			c := containerInfo(t, s, id)
+			if c.Scheme != op.Scheme {
+				t.Errorf("%v got a container with the scheme %q, want %q", op, c.Scheme, op.Scheme)
+			}
+			if c.FixedScheme != op.FixedScheme {
+				t.Errorf("%v got a container with FixedScheme %t, want %t", op, c.FixedScheme, op.FixedScheme)
 			}
 			containers[id] = true
 		}

@@ -18,8 +18,10 @@ func TestLastOMWithRoomMayNotStop(t *testing.T) {
 	for i, want := range []bool{true, false} {
 		oms[i].DiskTrouble = "only 10 MiB left"
 		census.Services = []safety.Service{leadershipService(oms)}
-		if answer, err := census.MayStop([]string{"om3"}); err != nil || answer.Ok != want {
-			t.Errorf("with %d full oms: %v, %v", i+1, answer, err)
+		if answer, err := census.MayStop([]string{"om3"}); err != nil {
+			t.Errorf("with %d full oms: got %v, want no error", i+1, err)
+		} else if answer.Ok != want {
+			t.Errorf("with %d full oms: got %v, want Ok = %t", i+1, answer, want)
 		}
 	}
 }

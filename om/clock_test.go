@@ -142,8 +142,11 @@ func TestWrongClockDoesNotLead(t *testing.T) {
 			}
 			return next != nil
 		})
-		if leader.member.Clocks.Good() || !next.member.Clocks.Good() {
-			t.Errorf("the clocks are said to be: %s; %s", leader.member.Clocks.Status(), next.member.Clocks.Status())
+		if leader.member.Clocks.Good() {
+			t.Errorf("the old leader's clock counts as good, want bad: %s", leader.member.Clocks.Status())
+		}
+		if !next.member.Clocks.Good() {
+			t.Errorf("the next leader's clock counts as bad, want good: %s", next.member.Clocks.Status())
 		}
 		until(t, nil, "the new leader names the wrong clock", func() bool {
 			for _, r := range submit(t, next, &ompb.Request{Op: &ompb.Request_GetRoles{GetRoles: &ompb.GetRoles{}}}).GetRoles().Roles {

@@ -46,8 +46,10 @@ func TestOMsCompareTheirRows(t *testing.T) {
 		}
 		g.until("the status reports the difference", func() bool { return reports("The metadata servers have different metadata") })
 		time.Sleep(20 * time.Second) // of the simulated clock
-		if len(g.servers["om1"].Failed())+len(g.servers["om3"].Failed()) > 0 {
-			t.Fatal("an om ends although no majority contradicts it")
+		for _, id := range []string{"om1", "om3"} {
+			if len(g.servers[id].Failed()) > 0 {
+				t.Fatalf("%s ends although no majority contradicts it", id)
+			}
 		}
 
 		status := statusOf(t, g.servers["om1"])
@@ -65,8 +67,10 @@ func TestOMsCompareTheirRows(t *testing.T) {
 		})
 		time.Sleep(20 * time.Second)
 		for id, s := range g.servers {
-			if len(s.Failed()) > 0 || reports("The metadata servers have different metadata") {
-				t.Errorf("%s still differs", id)
+			if len(s.Failed()) > 0 {
+				t.Errorf("%s has failed, want it to keep running", id)
+			} else if reports("The metadata servers have different metadata") {
+				t.Errorf("%s runs, but the status still reports different metadata", id)
 			}
 		}
 		status.Follow(t, advice.Quotes{"metadata-replaced": "delete these directories"}, func() {

@@ -110,8 +110,10 @@ func TestBlockWithAReferenceRowIsNotDeleted(t *testing.T) {
 		nodes[0].s = s
 		deleteKey(t, s, ref, fmt.Sprint(restart))
 		until(t, nodes, "the next block in the queue is deleted", func() bool { return ordered(ls[restart].Id) })
-		if found := contradictedInStatus(t, s); len(found) != 1 || !strings.HasPrefix(found[0], want) {
-			t.Errorf("the status after restart %d has %q, want %q", restart, found, want)
+		if found := contradictedInStatus(t, s); len(found) != 1 {
+			t.Errorf("the status after restart %d has %q, want one entry", restart, found)
+		} else if !strings.HasPrefix(found[0], want) {
+			t.Errorf("the status after restart %d has %q, want the prefix %q", restart, found[0], want)
 		}
 		if ordered(victim) {
 			t.Fatal("om has ordered the deletion of a block that an object uses")

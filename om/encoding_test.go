@@ -171,8 +171,10 @@ func TestAnEncodedContainer(t *testing.T) {
 		t.Fatalf("got %d used bytes, want 30", info.UsedBytes)
 	}
 	for i, n := range where.Nodes {
-		if shard := nodeNamed(all, n.Id).beat.Shards[0].Shard & 0xff; shard != uint32(i) || info.Replicas[i].GetShard() != shard {
-			t.Errorf("%s is named for shard %d, has shard %d, and is described as %v", n.Id, i, shard, info.Replicas[i])
+		if shard := nodeNamed(all, n.Id).beat.Shards[0].Shard & 0xff; shard != uint32(i) {
+			t.Errorf("%s has shard %d, want %d, for which it is named", n.Id, shard, i)
+		} else if info.Replicas[i].GetShard() != shard {
+			t.Errorf("%s is described as %v, want shard %d", n.Id, info.Replicas[i], shard)
 		}
 	}
 	submit(t, s, &ompb.Request{User: "u", Op: &ompb.Request_DeleteKeys{DeleteKeys: &ompb.DeleteKeys{Ref: ref, Keys: []*ompb.KeyToDelete{{Key: "a"}}}}})
@@ -224,8 +226,11 @@ func TestDatanodesThatDoNotAnswerTakeNoObjects(t *testing.T) {
 	t.Cleanup(func() { closeServer(t, s) })
 	startNodes(t, s, 3)[0].answerProbes()
 	problems := fmt.Sprint(submit(t, s, ompb.New(&ompb.GetStatus{})).GetStatus().GetProblems())
-	if !strings.Contains(problems, "safe-mode") || !strings.Contains(problems, "2 datanodes not answering") {
-		t.Errorf("the status: %s", problems)
+	if !strings.Contains(problems, "safe-mode") {
+		t.Errorf("the problems: got %q, want %q in it", problems, "safe-mode")
+	}
+	if !strings.Contains(problems, "2 datanodes not answering") {
+		t.Errorf("the problems: got %q, want %q in it", problems, "2 datanodes not answering")
 	}
 }
 
@@ -244,8 +249,10 @@ func TestFailedDisksAreNotFull(t *testing.T) {
 		n.answerProbes()
 	}
 	fail(all[0])
-	if l, err := stripeLease(t, s, smallBody); err != nil || len(l.Replicas) != 2 {
-		t.Errorf("with two of three disks: %v, %v", l, err)
+	if l, err := stripeLease(t, s, smallBody); err != nil {
+		t.Errorf("a lease with two of three disks: got %v, want no error", err)
+	} else if len(l.Replicas) != 2 {
+		t.Errorf("with two of three disks: got the replicas %v, want two", l.Replicas)
 	}
 	problems := fmt.Sprint(submit(t, s, ompb.New(&ompb.GetStatus{})).GetStatus().GetProblems())
 	if want := "too few copies"; !strings.Contains(problems, want) {
@@ -282,7 +289,10 @@ func TestContainersCloseWhenMoreParityIsWanted(t *testing.T) {
 	if err := s.currentTerm().blocks.CloseDueContainers(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	if !isOpen(after[0]) || !isOpen(after[1]) {
-		t.Error("a new container has closed")
+	if !isOpen(after[0]) {
+		t.Errorf("the first new container, %v, has closed, want it open", after[0])
+	}
+	if !isOpen(after[1]) {
+		t.Errorf("the second new container, %v, has closed, want it open", after[1])
 	}
 }

@@ -124,8 +124,11 @@ func TestEveryOMHasRecentEvents(t *testing.T) {
 			if first == nil {
 				first = page
 			}
-			if len(page.Records) != 1 || page.Next != first.Next {
-				t.Errorf("%s has %d events up to %d, %s up to %d", s.cfg.ID, len(page.Records), page.Next, servers[0].cfg.ID, first.Next)
+			if len(page.Records) != 1 {
+				t.Errorf("events of %s: got %v, want 1", s.cfg.ID, len(page.Records))
+			}
+			if page.Next != first.Next {
+				t.Errorf("%s has events up to %d, want %d like %s", s.cfg.ID, page.Next, first.Next, servers[0].cfg.ID)
 			}
 		}
 	})

@@ -92,8 +92,11 @@ func TestFullDiskOfOM(t *testing.T) {
 	undo := func(deletes bool) error {
 		return s.checkSpace(ompb.New(&ompb.RestoreKeys{Ref: ref, ByAdministrator: true, Keys: []*ompb.KeyToRestore{{Delete: deletes}}}))
 	}
-	if undo(false) != nil || undo(true) == nil {
-		t.Errorf("in the reserve, an undo: %v; one that deletes: %v", undo(false), undo(true))
+	if err := undo(false); err != nil {
+		t.Errorf("an undo in the reserve: got %v, want no error", err)
+	}
+	if undo(true) == nil {
+		t.Error("an undo that deletes is accepted in the reserve, want an error")
 	}
 	for _, free := range []uint64{3<<28 - 1, 3<<28 + 1} {
 		disk.free.Store(free)

@@ -75,7 +75,10 @@ func TestFailOver(t *testing.T) {
 			}
 			_, err := s.Submit(testContext(t), allocate(1, "THREE"))
 			var e *ozerr.Error
-			if !errors.As(err, &e) || e.Code != ozerr.NotLeader {
+			if !errors.As(err, &e) {
+				t.Fatalf("%s answers %v, want an *ozerr.Error", s.cfg.ID, err)
+			}
+			if e.Code != ozerr.NotLeader {
 				t.Fatalf("%s answers %v, want NOT_LEADER", s.cfg.ID, err)
 			}
 			if want := leader.cfg.ID + ":9862"; e.Detail != want {

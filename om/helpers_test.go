@@ -213,8 +213,11 @@ func containerInfo(t testing.TB, s *Server, id uint64) *ompb.ContainerInfo {
 	t.Helper()
 	list := submit(t, s, &ompb.Request{Op: &ompb.Request_ListContainers{ListContainers: &ompb.ListContainers{After: id - 1, Limit: 1}}})
 	c := list.GetContainers().GetContainers()
-	if len(c) != 1 || c[0].Id != id {
-		t.Fatalf("container %d is not listed", id)
+	if len(c) != 1 {
+		t.Fatalf("got the containers %v, want only container %d", c, id)
+	}
+	if c[0].Id != id {
+		t.Fatalf("the listed container: got %v, want %v", c[0].Id, id)
 	}
 	return c[0]
 }

@@ -69,8 +69,10 @@ func TestMissingObjects(t *testing.T) {
 	if len(first.Nodes) > 0 {
 		t.Errorf("the missing object may be on %v, want no datanode", first.Nodes)
 	}
-	if status, err := s.Status(testContext(t)); err != nil || status.Problems[0].Items[0] != "/s3v/bucket/copy 1" {
-		t.Errorf("the status has %v, %v", status, err)
+	if status, err := s.Status(testContext(t)); err != nil {
+		t.Errorf("Status: got %v, want no error", err)
+	} else if status.Problems[0].Items[0] != "/s3v/bucket/copy 1" {
+		t.Errorf("the first item of the first problem: got %q, want %q", status.Problems[0].Items[0], "/s3v/bucket/copy 1")
 	}
 	deleteKey(t, s, ref, "copy 1")
 	if got := missingKeys(t, s); !slices.Equal(got, []string{"copy 2", "x"}) {

@@ -185,8 +185,10 @@ func TestDatanodeWithANewID(t *testing.T) {
 	}
 	renamed := newNode(t, s, "renamed")
 	renamed.beat.ClusterId, renamed.beat.Acknowledged = response.ClusterId, response.Acknowledged
-	if response, err := s.Heartbeat(testContext(t), renamed.beat); err != nil || !response.Leader {
-		t.Errorf("the heartbeat under the new id: %v, %v", response, err)
+	if response, err := s.Heartbeat(testContext(t), renamed.beat); err != nil {
+		t.Errorf("the heartbeat under the new id: got %v, want no error", err)
+	} else if !response.Leader {
+		t.Errorf("the heartbeat under the new id: got %v, want the response of a leader", response)
 	}
 }
 

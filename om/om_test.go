@@ -51,8 +51,8 @@ func TestBucketGetsTheServersReplication(t *testing.T) {
 	if got := submit(t, s, req).GetBucket().GetReplication(); got != "ONE" {
 		t.Errorf("replication %q", got)
 	}
-	if req.GetCreateBucket().Replication != "" {
-		t.Error("the caller's request was changed")
+	if got := req.GetCreateBucket().Replication; got != "" {
+		t.Errorf("the caller's request was changed: got the replication %q, want none", got)
 	}
 }
 
@@ -71,8 +71,10 @@ func TestRegistration(t *testing.T) {
 	foreign := newNode(t, s, "dn9")
 	foreign.beat.ClusterId = "CID-other"
 	response, err := s.Heartbeat(testContext(t), foreign.beat)
-	if err != nil || !proto.Equal(response, &dnpb.HeartbeatResponse{ClusterId: cluster}) {
-		t.Errorf("a node of another cluster gets more than the cluster's id: %v, %v", response, err)
+	if err != nil {
+		t.Errorf("the heartbeat of a node of another cluster: got %v, want no error", err)
+	} else if !proto.Equal(response, &dnpb.HeartbeatResponse{ClusterId: cluster}) {
+		t.Errorf("a node of another cluster gets %v, want only the cluster's id %s", response, cluster)
 	}
 	if err := s.node.View(func(tx *table.Txn) error {
 		if table.Nodes.Has(tx, []byte("dn9")) {
@@ -111,8 +113,10 @@ func TestRegistration(t *testing.T) {
 		t.Errorf("after the restart: got a heartbeat at %d, want none", got[0].LastHeartbeatNs)
 	}
 	nodes[0].s = s
-	if response := nodes[0].heartbeat(); response.ClusterId != cluster || !response.Leader {
-		t.Errorf("response %v, cluster was %s", response, cluster)
+	if response := nodes[0].heartbeat(); response.ClusterId != cluster {
+		t.Errorf("the cluster id after the restart: got %v, want %v", response.ClusterId, cluster)
+	} else if !response.Leader {
+		t.Errorf("after the restart: got %v, want the response of a leader", response)
 	}
 	got = list()
 	if got[0].Health != "HEALTHY" {
@@ -125,8 +129,12 @@ func TestRegistration(t *testing.T) {
 		t.Errorf("after a heartbeat: got the version %q, want test", got[0].Version)
 	}
 	clk.advance(3 * time.Minute)
-	if got = list(); got[0].Health != "DEAD" || got[1].Health != "DEAD" {
-		t.Errorf("after three silent minutes: %s, %s", got[0].Health, got[1].Health)
+	got = list()
+	if got[0].Health != "DEAD" {
+		t.Errorf("the first node after three silent minutes: got %q, want %q", got[0].Health, "DEAD")
+	}
+	if got[1].Health != "DEAD" {
+		t.Errorf("the second node after three silent minutes: got %q, want %q", got[1].Health, "DEAD")
 	}
 }
 
@@ -143,8 +151,10 @@ func TestLocationsHaveHealthyNodesFirst(t *testing.T) {
 		alive.heartbeat()
 		resp := submit(t, s, &ompb.Request{Op: &ompb.Request_GetKey{GetKey: &ompb.GetKey{Ref: ref, Key: "key"}}})
 		at := resp.GetKey().GetLocations()[l.Id.Container].GetNodes()
-		if len(at) != 3 || at[0].Id != alive.beat.Node.Id {
-			t.Errorf("locations %v, alive is %s", at, alive.beat.Node.Id)
+		if len(at) != 3 {
+			t.Errorf("got the locations %v, want three", at)
+		} else if at[0].Id != alive.beat.Node.Id {
+			t.Errorf("the first location is %s, want %s, which is alive", at[0].Id, alive.beat.Node.Id)
 		}
 	}
 }
@@ -188,12 +198,14 @@ func TestDeletedBlocksAreSwept(t *testing.T) {
 		if len(n.taken) != 1 {
 			t.Errorf("%s got the orders %v, want one", n.beat.Node.Id, n.taken)
 		}
-		if len(blocks) != 1 || blocks[0].Local != ls[0].Id.Local {
-			t.Errorf("%s is to delete %v, want only %v", n.beat.Node.Id, blocks, ls[0].Id)
+		if len(blocks) != 1 {
+			t.Errorf("%s is to delete %v, want one block", n.beat.Node.Id, blocks)
+		} else if blocks[0].Local != ls[0].Id.Local {
+			t.Errorf("%s is to delete %v, want %v", n.beat.Node.Id, blocks[0], ls[0].Id)
 		}
 	}
-	if deletedRows(t, s) != 1 {
-		t.Error("the row must stay while a replica may be there")
+	if rows := deletedRows(t, s); rows != 1 {
+		t.Errorf("got %d rows, want 1: the row must stay while a replica may be there", rows)
 	}
 	nodes[2].beat.DoneOrders = []uint64{nodes[2].taken[0].Id}
 	until(t, nodes, "the row is forgotten", func() bool { return deletedRows(t, s) == 0 })
@@ -294,8 +306,10 @@ func TestOverTheNetwork(t *testing.T) {
 	}
 	var response dnpb.HeartbeatResponse
 	beat := newNode(t, s, `<script>alert("x")</script>`).beat
-	if err := c.Call(testContext(t), "om.Heartbeat", beat, &response); err != nil || response.ClusterId == "" {
-		t.Errorf("heartbeat %v, %v", &response, err)
+	if err := c.Call(testContext(t), "om.Heartbeat", beat, &response); err != nil {
+		t.Errorf("heartbeat: got %v, want no error", err)
+	} else if response.ClusterId == "" {
+		t.Errorf("heartbeat: got %v, want a cluster id", &response)
 	}
 	leaseBlocks(t, s, 1, "ONE")
 	client := &http.Client{Timeout: patience}
@@ -325,8 +339,12 @@ func TestOverTheNetwork(t *testing.T) {
 			if strings.Contains(string(body), "<script>") {
 				t.Error("a node's name is not escaped")
 			}
-			if csp := resp.Header.Get("Content-Security-Policy"); !strings.Contains(csp, "default-src 'none'") || strings.Contains(csp, "unsafe") {
-				t.Errorf("policy %q", csp)
+			csp := resp.Header.Get("Content-Security-Policy")
+			if !strings.Contains(csp, "default-src 'none'") {
+				t.Errorf("the policy: got %q, want %q in it", csp, "default-src 'none'")
+			}
+			if strings.Contains(csp, "unsafe") {
+				t.Errorf("the policy: got %q, want no %q in it", csp, "unsafe")
 			}
 		}
 	}

@@ -67,15 +67,20 @@ func TestForgottenMember(t *testing.T) {
 		om1 := g.servers["om1"]
 		g.until("the reason for the outage", func() bool { return om1.member.Outage() != nil })
 		if err := om1.Ready(); err == nil || !strings.Contains(err.Error(), why) {
-			t.Errorf("not ready: %v", err)
+			t.Errorf("not ready: got %v, want an error with %q", err, why)
 		}
 		_, err := om1.Submit(testContext(t), &ompb.Request{Op: &ompb.Request_GetStatus{GetStatus: &ompb.GetStatus{}}})
-		if !errors.Is(err, ozerr.NotLeader) || !strings.Contains(err.Error(), why) {
-			t.Errorf("the status is %v", err)
+		if !errors.Is(err, ozerr.NotLeader) {
+			t.Errorf("the status: got %v, want %v", err, ozerr.NotLeader)
+		} else if !strings.Contains(err.Error(), why) {
+			t.Errorf("the status: got %v, want an error with %q", err, why)
 		}
 		roles := submit(t, om1, &ompb.Request{Op: &ompb.Request_GetRoles{GetRoles: &ompb.GetRoles{}}}).GetRoles()
-		if len(roles.Roles) != 2 || !strings.Contains(roles.Outage, why) {
-			t.Errorf("the roles are %v", roles)
+		if len(roles.Roles) != 2 {
+			t.Errorf("the roles are %v, want two", roles.Roles)
+		}
+		if !strings.Contains(roles.Outage, why) {
+			t.Errorf("the outage: got %q, want %q in it", roles.Outage, why)
 		}
 		for _, r := range roles.Roles {
 			if r.Trouble != map[string]string{"om1": "", "om2": "does not answer"}[r.Id] {
@@ -162,8 +167,10 @@ func TestWrongSettingsOfOneOM(t *testing.T) {
 			err := g.servers["om3"].Ready()
 			return err != nil && strings.Contains(err.Error(), "the peer is in secure mode and needs the admin key")
 		})
-		if s, err := Open(alone, zerolog.Nop()); err == nil || !strings.Contains(err.Error(), "belongs to several metadata servers") {
-			t.Errorf("opened %v: %v", s, err)
+		if s, err := Open(alone, zerolog.Nop()); err == nil {
+			t.Errorf("opened %v, want an error", s)
+		} else if !strings.Contains(err.Error(), "belongs to several metadata servers") {
+			t.Errorf("Open: got %v, want an error with %q", err, "belongs to several metadata servers")
 		}
 	})
 }

@@ -142,8 +142,11 @@ func TestMaintenanceBeginsWhenEnoughIsElsewhere(t *testing.T) {
 	until(t, rest, "dead", func() bool { return nodeInfo(t, s, off).Health == "DEAD" })
 	for _, id := range ids {
 		info := submit(t, s, &ompb.Request{Op: &ompb.Request_GetContainer{GetContainer: &ompb.GetContainer{Container: id}}}).GetContainer()
-		if info.Health != "HEALTHY" || len(info.Replicas) != 3 {
-			t.Errorf("container %d in maintenance: %v", id, info)
+		if info.Health != "HEALTHY" {
+			t.Errorf("container %v in maintenance: health: got %q, want %q", id, info.Health, "HEALTHY")
+		}
+		if len(info.Replicas) != 3 {
+			t.Errorf("container %v in maintenance: replicas: got %v, want 3", id, len(info.Replicas))
 		}
 	}
 }
@@ -169,8 +172,10 @@ func TestBadBlocksAreOrderedAnew(t *testing.T) {
 				})
 			}
 			until(t, all, "the order", func() bool { return repaired(accused) })
-			if repaired(all[0]) || repaired(all[2]) {
-				t.Error("other nodes got an order to repair it")
+			if repaired(all[0]) {
+				t.Error("node 0 got an order to repair the block, want one only for the accused node")
+			} else if repaired(all[2]) {
+				t.Error("node 2 got an order to repair the block, want one only for the accused node")
 			}
 		})
 	}

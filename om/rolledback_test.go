@@ -66,8 +66,11 @@ func TestMajorityGoesBack(t *testing.T) {
 
 		g.until("om1 has everything", func() bool { return g.knows("om1", "later-9") })
 		next, err := raftnode.Read(g.servers["om1"].node, func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })
-		if err != nil || next < raftnode.FirstTimedTerm {
-			t.Errorf("the next container gets id %d, which a datanode may know from the lost changes: %v", next, err)
+		if err != nil {
+			t.Error(err)
+		} else if next < raftnode.FirstTimedTerm {
+			t.Errorf("the next container gets id %v, which a datanode may know from the lost changes, want at least %v",
+				next, uint64(raftnode.FirstTimedTerm))
 		}
 
 		g.start("om3")

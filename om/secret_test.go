@@ -65,11 +65,11 @@ func TestSecrets(t *testing.T) {
 		t.Errorf("got the sealed secret %x, want none", made.SealedSecret)
 	}
 	if again := submit(t, s, first).GetUser().Secret; again != made.Secret { // its response was lost
-		t.Error("a retry gets another secret")
+		t.Errorf("secret for a retry: got %q, want %q", again, made.Secret)
 	}
 	wantError(t, s, secretRequest("alice", get, ""), ozerr.SecretAlreadyShown)
 	if got := submit(t, s, secretRequest("alice", verify, "")).GetUser().Secret; got != made.Secret {
-		t.Error("a gateway gets another secret")
+		t.Errorf("secret for a gateway: got %q, want %q", got, made.Secret)
 	}
 	if other := submit(t, s, secretRequest("bob", get, "")).GetUser().Secret; other == made.Secret {
 		t.Error("two users got the same secret, want different ones")
@@ -175,8 +175,10 @@ func TestOtherKeys(t *testing.T) {
 	cfg.LostSecretKeys = strings.Fields(lost)[:1]
 	s = openServer(t, cfg)
 	status, err := s.Status(testContext(t))
-	if err != nil || !slices.ContainsFunc(status.Problems, func(p *ompb.Problem) bool { return slices.Equal(p.Items, []string{"alice"}) }) {
-		t.Errorf("the status does not name alice: %v, %v", status, err)
+	if err != nil {
+		t.Error(err)
+	} else if !slices.ContainsFunc(status.Problems, func(p *ompb.Problem) bool { return slices.Equal(p.Items, []string{"alice"}) }) {
+		t.Errorf("got the problems %v, want one that names alice", status.Problems)
 	}
 	problems := func() ([]*ompb.Problem, error) {
 		status, err := s.Status(testContext(t))
@@ -300,8 +302,10 @@ func TestSecretKeyChangesWithRollingRestarts(t *testing.T) {
 			Change: &ompb.ChangeTargets_Address{Address: target}}))
 		for _, keys := range []string{oldKey + newKey, newKey + oldKey, newKey} {
 			if keys == newKey { // the fourth secret is the token key
-				if got := must(ompb.New(&ompb.ResealSecrets{})).GetResealedSecrets(); got.Count != 4 || got.Unreadable != nil {
-					t.Fatalf("resealed: %v", got)
+				if got := must(ompb.New(&ompb.ResealSecrets{})).GetResealedSecrets(); got.Count != 4 {
+					t.Fatalf("resealed secrets: got %v, want 4", got.Count)
+				} else if got.Unreadable != nil {
+					t.Fatalf("unreadable secrets: got %v, want none", got.Unreadable)
 				}
 			}
 			for _, id := range []string{"om1", "om2", "om3"} {

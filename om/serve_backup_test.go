@@ -31,14 +31,20 @@ func TestBackupsHaveNoSecrets(t *testing.T) {
 	}
 	secret := submit(t, s, secretRequest("alice", ompb.GetSecret_GET, "")).GetUser().Secret
 	keys, err := s.tokenKeys.Valid()
-	if err != nil || len(keys) == 0 {
-		t.Fatalf("%d keys of block tokens, %v", len(keys), err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(keys) == 0 {
+		t.Fatal("keys of block tokens: got none, want at least one")
 	}
 	changes := &ompb.GetBackup{Have: h.Index, Term: h.Term, Cluster: h.Cluster}
 	for want, dir := range map[*ompb.GetBackup]string{{}: t.TempDir(), changes: first + ".changes"} {
 		path, h, err := ombackup.Fetch(t.Context(), s, want, dir, nil)
-		if err != nil || !h.Secure {
-			t.Fatalf("%+v, %v", h, err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !h.Secure {
+			t.Fatalf("got the header %+v, want Secure to be set", h)
 		}
 		_, stream, err := ombackup.Open(path)
 		if err != nil {
@@ -51,8 +57,11 @@ func TestBackupsHaveNoSecrets(t *testing.T) {
 		if !bytes.Contains(all, []byte("alice")) {
 			t.Errorf("the user is not in %s", path)
 		}
-		if bytes.Contains(all, []byte(secret)) || bytes.Contains(all, keys[0].Secret) {
-			t.Errorf("a secret is in %s", path)
+		if bytes.Contains(all, []byte(secret)) {
+			t.Errorf("the user's secret is in %v", path)
+		}
+		if bytes.Contains(all, keys[0].Secret) {
+			t.Errorf("the key of block tokens is in %v", path)
 		}
 	}
 }

@@ -41,8 +41,10 @@ func TestTokens(t *testing.T) {
 	got := submit(t, s, allocate(2, "ONE")).GetLeases()
 	l := got.Leases[0]
 	write := blocktoken.Use{Block: l.Id, Write: true, Length: s.cfg.Blocks.BlockSize}
-	if err := keys.Verify(l.Token, write, clk.now()); err != nil || got.TokenValidNs != int64(time.Hour) {
-		t.Errorf("%v, valid for %v", err, time.Duration(got.TokenValidNs))
+	if err := keys.Verify(l.Token, write, clk.now()); err != nil {
+		t.Errorf("verifying the token: %v", err)
+	} else if got.TokenValidNs != int64(time.Hour) {
+		t.Errorf("the token is valid for %v, want 1h", time.Duration(got.TokenValidNs))
 	}
 	write.Length++
 	for what, use := range map[string]blocktoken.Use{"longer": write, "another": {Block: got.Leases[1].Id, Write: true}, "reading": {Block: l.Id}} {
@@ -187,7 +189,11 @@ func TestOpenModeHasNoTokens(t *testing.T) {
 	if response := n.heartbeat(); len(response.TokenKeys) > 0 {
 		t.Errorf("a datanode gets %d token keys in open mode, want none", len(response.TokenKeys))
 	}
-	if got := submit(t, s, allocate(1, "ONE")).GetLeases(); len(got.Leases[0].Token) > 0 || got.TokenValidNs != 0 {
-		t.Errorf("got the leases %v in open mode, want them without tokens", got)
+	got := submit(t, s, allocate(1, "ONE")).GetLeases()
+	if len(got.Leases[0].Token) > 0 {
+		t.Errorf("in open mode: bytes of the token: got %v, want 0", len(got.Leases[0].Token))
+	}
+	if got.TokenValidNs != 0 {
+		t.Errorf("in open mode: validity of the token: got %v, want 0", got.TokenValidNs)
 	}
 }

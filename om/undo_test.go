@@ -37,8 +37,12 @@ func TestDeletionsMakeRoomInAFullStore(t *testing.T) {
 		commit(t, s, ref, "k", leaseBlocks(t, s, 1, "THREE")[0], size)
 		deleteKey(t, s, ref, "k")
 	}
-	if h := bucketInfo(t, s, ref).History; h.Bytes != 2*size || h.WindowNs != int64(24*time.Hour) {
-		t.Fatalf("history %v", h)
+	h := bucketInfo(t, s, ref).History
+	if h.Bytes != 2*size {
+		t.Fatalf("bytes of the history: got %v, want %v", h.Bytes, 2*size)
+	}
+	if h.WindowNs != int64(24*time.Hour) {
+		t.Fatalf("window of the history: got %v, want %v", h.WindowNs, int64(24*time.Hour))
 	}
 	for _, n := range all {
 		// The store has filled the disk, and no other program.
@@ -149,8 +153,10 @@ func TestMissingPastVersionsAreListedSeparately(t *testing.T) {
 	key := missingKeys(t, s)[0]
 	deleteKey(t, s, ref, key)
 	past := submit(t, s, &ompb.Request{Op: &ompb.Request_ListMissingObjects{ListMissingObjects: &ompb.ListMissingObjects{Past: true}}})
-	if list := past.GetMissingObjects().Objects; len(list) != 1 || list[0].Key != key {
-		t.Errorf("got the missing past versions %v, want only %q", list, key)
+	if list := past.GetMissingObjects().Objects; len(list) != 1 {
+		t.Errorf("got the missing past versions %v, want one", list)
+	} else if list[0].Key != key {
+		t.Errorf("key of the missing past version: got %q, want %q", list[0].Key, key)
 	}
 	if got := missingKeys(t, s); len(got) != 7 {
 		t.Errorf("got the missing objects %q, want 7", got)

@@ -39,17 +39,26 @@ func TestUpgradeToTheNextRelease(t *testing.T) {
 		install("om3", feature)
 		g.lead("om1")
 		g.beat.FeatureLevel = ompb.FeatureLevel
-		if err := finalize(); err == nil || !strings.Contains(err.Error(), "(dn1) runs an older version") {
-			t.Errorf("finalize before the datanode is upgraded: %v", err)
+		if err := finalize(); err == nil {
+			t.Error("finalize before the datanode is upgraded: got no error, want one")
+		} else if !strings.Contains(err.Error(), "(dn1) runs an older version") {
+			t.Errorf("finalize before the datanode is upgraded: got %q, want it to contain %q",
+				err, "(dn1) runs an older version")
 		}
 		g.beat.FeatureLevel++
 		submit(t, g.servers["om1"], ompb.New(&ompb.AnnounceGateway{Name: "s3g:1", FeatureLevel: ompb.FeatureLevel}))
-		if err := finalize(); err == nil || !strings.Contains(err.Error(), "gateway s3g:1 runs an older version") {
-			t.Errorf("finalize before the gateway is upgraded: %v", err)
+		if err := finalize(); err == nil {
+			t.Error("finalize before the gateway is upgraded: got no error, want one")
+		} else if !strings.Contains(err.Error(), "gateway s3g:1 runs an older version") {
+			t.Errorf("finalize before the gateway is upgraded: got %q, want it to contain %q",
+				err, "gateway s3g:1 runs an older version")
 		}
 		submit(t, g.servers["om1"], ompb.New(&ompb.AnnounceGateway{Name: "s3g:1", FeatureLevel: ompb.FeatureLevel + 1}))
-		if err := finalize(); err == nil || !strings.Contains(err.Error(), "om2 runs an older version") {
-			t.Errorf("finalize before the last om is upgraded: %v", err)
+		if err := finalize(); err == nil {
+			t.Error("finalize before the last om is upgraded: got no error, want one")
+		} else if !strings.Contains(err.Error(), "om2 runs an older version") {
+			t.Errorf("finalize before the last om is upgraded: got %q, want it to contain %q",
+				err, "om2 runs an older version")
 		}
 		install("om2", feature)
 		if err := use(); !errors.Is(err, ozerr.NotSupported) {

@@ -33,8 +33,10 @@ func TestStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := io.ReadAll(out.Body)
-	if err != nil || !bytes.Equal(got, body) {
-		t.Errorf("%d bytes came back, %v", len(got), err)
+	if err != nil {
+		t.Errorf("reading the body: %v", err)
+	} else if !bytes.Equal(got, body) {
+		t.Errorf("the %v bytes that came back differ from the %v that were sent", len(got), len(body))
 	}
 	if err := out.Body.Close(); err != nil {
 		t.Error(err)

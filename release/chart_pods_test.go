@@ -25,8 +25,12 @@ func TestOneServerOfAKindPerNode(t *testing.T) {
 	c := render(t, `om.pod.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution=[{"topologyKey":"x"}]`)
 	for name, want := range map[string]int{"store-om": 2, "store-datanode": 1} {
 		rules := c.named(t, name).template.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
-		if len(rules) != want || rules[want-1].TopologyKey != corev1.LabelHostname {
-			t.Fatalf("%s has the rules %v", name, rules)
+		if len(rules) != want {
+			t.Fatalf("%v has the rules %v, want %v", name, rules, want)
+		}
+		if rules[want-1].TopologyKey != corev1.LabelHostname {
+			t.Fatalf("topology key of the last rule of %v: got %q, want %q",
+				name, rules[want-1].TopologyKey, corev1.LabelHostname)
 		}
 		for _, other := range c.pods {
 			if avoids := selects(rules[want-1].LabelSelector.MatchLabels, other.template.Labels); avoids != (other.name == name) {
@@ -35,9 +39,12 @@ func TestOneServerOfAKindPerNode(t *testing.T) {
 		}
 	}
 	for _, p := range append(render(t, `spread="ScheduleAnyway"`).pods, c.named(t, "store-gateway")) {
-		if rules := p.template.Spec.Affinity.PodAntiAffinity; rules.RequiredDuringSchedulingIgnoredDuringExecution != nil ||
-			len(rules.PreferredDuringSchedulingIgnoredDuringExecution) != 1 {
-			t.Errorf("%s has the rules %v", p.name, rules)
+		if rules := p.template.Spec.Affinity.PodAntiAffinity; rules.RequiredDuringSchedulingIgnoredDuringExecution != nil {
+			t.Errorf("%v: required rules: got %v, want none",
+				p.name, rules.RequiredDuringSchedulingIgnoredDuringExecution)
+		} else if len(rules.PreferredDuringSchedulingIgnoredDuringExecution) != 1 {
+			t.Errorf("%v: preferred rules: got %v, want 1",
+				p.name, len(rules.PreferredDuringSchedulingIgnoredDuringExecution))
 		}
 	}
 }

@@ -335,8 +335,11 @@ func (c *chart) checkPods(t *testing.T, p pods) {
 				t.Errorf("%s mounts %s, which does not exist", p.name, mount.Name)
 			}
 		}
-		if !*container.SecurityContext.ReadOnlyRootFilesystem || *container.SecurityContext.AllowPrivilegeEscalation {
-			t.Errorf("%s has rights that it does not need", p.name)
+		if !*container.SecurityContext.ReadOnlyRootFilesystem {
+			t.Errorf("%v: ReadOnlyRootFilesystem: got false, want true", p.name)
+		}
+		if *container.SecurityContext.AllowPrivilegeEscalation {
+			t.Errorf("%v: AllowPrivilegeEscalation: got true, want false", p.name)
 		}
 		checkSettings(t, p, container)
 	}
@@ -350,8 +353,10 @@ func (c *chart) checkPods(t *testing.T, p pods) {
 			t.Errorf("%s has no port %s", p.name, port)
 		}
 	}
-	if s := spec.SecurityContext; !*s.RunAsNonRoot || *s.RunAsUser == 0 {
-		t.Errorf("%s runs as root", p.name)
+	if s := spec.SecurityContext; !*s.RunAsNonRoot {
+		t.Errorf("%v: RunAsNonRoot: got false, want true", p.name)
+	} else if *s.RunAsUser == 0 {
+		t.Errorf("%v: runs as user 0, want another user than root", p.name)
 	}
 }
 
@@ -415,8 +420,12 @@ func checkSettings(t *testing.T, p pods, container corev1.Container) {
 		environ = append(environ, e.Name+"="+strings.Replace(value, "/keys/", keys+"/", 1))
 	}
 	c, err := conf.Load(conf.Options{Environ: environ})
-	if err != nil || len(c.Warnings()) > 0 {
-		t.Errorf("%s: %v %v", p.name, err, c.Warnings())
+	if err != nil {
+		t.Errorf("%v: %v", p.name, err)
+		return
+	}
+	if warnings := c.Warnings(); len(warnings) > 0 {
+		t.Errorf("%v: got the warnings %q, want none", p.name, warnings)
 		return
 	}
 	mounted := slices.ContainsFunc(container.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == "/tls" })
@@ -434,8 +443,12 @@ func checkSettings(t *testing.T, p pods, container corev1.Container) {
 		}
 	case "datanode":
 		var cfg datanode.Config
-		if cfg, err = datanode.FromConf(c); err == nil && (len(cfg.Dirs) != len(p.claims) || cfg.Rack != "a") {
-			t.Errorf("the datanode has the directories %v and the rack %s", cfg.Dirs, cfg.Rack)
+		cfg, err = datanode.FromConf(c)
+		if err == nil && len(cfg.Dirs) != len(p.claims) {
+			t.Errorf("the datanode has the directories %v, want %v", cfg.Dirs, len(p.claims))
+		}
+		if err == nil && cfg.Rack != "a" {
+			t.Errorf("rack of the datanode: got %q, want %q", cfg.Rack, "a")
 		}
 	case "s3g":
 		_, err = gateway.FromConf(c)
@@ -495,8 +508,10 @@ func TestValues(t *testing.T) {
 			t.Fatal(before)
 		}
 		for change := range strings.FieldsSeq(c.changes) {
-			if after, err := helm(t, c.with+" "+change); err != nil || after == before {
-				t.Errorf("%s changes nothing: %v %s", change, err, after[:min(len(after), 300)])
+			if after, err := helm(t, c.with+" "+change); err != nil {
+				t.Errorf("%v: %v\n%.300s", change, err, after)
+			} else if after == before {
+				t.Errorf("%v changes nothing, want another output than %.300s", change, after)
 			}
 			name, _, _ := strings.Cut(change, "=")
 			maps.DeleteFunc(left, func(of string, _ bool) bool { return name == of || strings.HasPrefix(name, of+".") })

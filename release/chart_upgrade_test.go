@@ -121,7 +121,9 @@ func TestRefusals(t *testing.T) {
 		{"restore over a store", namespace{}.withVolume("app-ozone", "om"), keys + `restore.enabled=true`, "turn the value off", `restore.enabled=false`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if out, err := c.in.apply(t, c.values); err == nil || !strings.Contains(out, c.advice) {
+			if out, err := c.in.apply(t, c.values); err == nil {
+				t.Errorf("got no error, want a refusal with the advice %q", c.advice)
+			} else if !strings.Contains(out, c.advice) {
 				t.Errorf("got %.400s, want the advice %q", out, c.advice)
 			}
 			c.in.render(t, c.values+" "+c.remedy)

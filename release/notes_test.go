@@ -27,10 +27,14 @@ func TestNotes(t *testing.T) {
 	if len(first) < 1000 {
 		t.Errorf("the notes have %d bytes, want at least 1000", len(first))
 	}
-	if candidate, err := notes(t, "v1.0.0-rc.1"); err != nil || candidate != first {
+	if candidate, err := notes(t, "v1.0.0-rc.1"); err != nil {
 		t.Errorf("v1.0.0-rc.1: %v\n%.300s", err, candidate)
+	} else if candidate != first {
+		t.Errorf("v1.0.0-rc.1: got the notes\n%.300s\nwant\n%.300s", candidate, first)
 	}
-	if out, err := notes(t, "v1.0"); err == nil || !strings.Contains(out, `no section "## 1.0"`) {
-		t.Errorf("v1.0: %v %s", err, out)
+	if out, err := notes(t, "v1.0"); err == nil {
+		t.Error("v1.0: got no error, want one")
+	} else if !strings.Contains(out, `no section "## 1.0"`) {
+		t.Errorf("v1.0: output: got %q, want it to contain %q", out, `no section "## 1.0"`)
 	}
 }

@@ -25,8 +25,11 @@ func TestUnits(t *testing.T) {
 	}
 	packaged = append(packaged, installation...)
 	units, err := filepath.Glob("systemd/*.service")
-	if err != nil || len(units) != 4 {
-		t.Fatal(units, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(units) != 4 {
+		t.Fatalf("got the units %v, want 4", units)
 	}
 	for _, unit := range units {
 		text, err := os.ReadFile(unit)
@@ -48,7 +51,9 @@ func TestUnits(t *testing.T) {
 		}
 	}
 	c, err := conf.Load(conf.Options{File: "systemd/ozone-site.xml"})
-	if err != nil || len(c.Warnings()) > 0 {
-		t.Error(err, c.Warnings())
+	if err != nil {
+		t.Error(err)
+	} else if warnings := c.Warnings(); len(warnings) > 0 {
+		t.Errorf("got the warnings %q, want none", warnings)
 	}
 }

@@ -26,8 +26,11 @@ type workflow struct {
 func TestWorkflows(t *testing.T) {
 	testenv.Slow(t)
 	files, err := filepath.Glob("../.github/workflows/*.yaml")
-	if err != nil || len(files) != 3 {
-		t.Fatal(files, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(files) != 3 {
+		t.Fatalf("got the workflows %v, want 3", files)
 	}
 	actionlint := exec.CommandContext(t.Context(), "./tool", append([]string{"actionlint"}, files...)...)
 	if out, err := actionlint.CombinedOutput(); err != nil {
@@ -67,8 +70,10 @@ func TestWorkflows(t *testing.T) {
 						t.Errorf("there is no target %s", m[3])
 					}
 				default:
-					if info, err := os.Stat(filepath.Join("..", m[2]+m[3])); err != nil || info.Mode()&0o100 == 0 {
-						t.Errorf("%s cannot be run: %v", m[2]+m[3], err)
+					if info, err := os.Stat(filepath.Join("..", m[2]+m[3])); err != nil {
+						t.Errorf("%v cannot be run: %v", m[2]+m[3], err)
+					} else if info.Mode()&0o100 == 0 {
+						t.Errorf("%v cannot be run: got the mode %v, want it executable", m[2]+m[3], info.Mode())
 					}
 				}
 			}

@@ -13,8 +13,12 @@ func TestAdministrator(t *testing.T) {
 	w.ok("alice", "PUT /alices/k", "content")
 	upload := between(w.ok("alice", "POST /alices/u?uploads", ""), "<UploadId>", "</UploadId>")
 	w.ok("root", "PUT /roots", "")
-	if all := w.ok("root", "GET /", ""); !strings.Contains(all, "<Name>alices</Name>") || !strings.Contains(all, "<Name>roots</Name>") {
-		t.Errorf("buckets: %s", all)
+	all := w.ok("root", "GET /", "")
+	if !strings.Contains(all, "<Name>alices</Name>") {
+		t.Errorf("buckets: got %q, want it to contain %q", all, "<Name>alices</Name>")
+	}
+	if !strings.Contains(all, "<Name>roots</Name>") {
+		t.Errorf("buckets: got %q, want it to contain %q", all, "<Name>roots</Name>")
 	}
 	if got := w.ok("root", "GET /alices/k", ""); got != "content" {
 		t.Errorf("got %q", got)

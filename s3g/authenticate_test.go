@@ -97,8 +97,11 @@ func TestSecureMode(t *testing.T) {
 		{"anonymous", "", "", 403, "AccessDenied"},
 	} {
 		status, code, body := answer(t, signer{c.key, c.secret}.request(t, "PUT", url+"/bucket", "", nil))
-		if status != c.status || code != c.code {
-			t.Errorf("%s: %d %s", c.name, status, body)
+		if status != c.status {
+			t.Errorf("%v: status: got %v, want %v\n%s", c.name, status, c.status, body)
+		}
+		if code != c.code {
+			t.Errorf("%v: code: got %q, want %q\n%s", c.name, code, c.code, body)
 		}
 	}
 }
@@ -113,8 +116,10 @@ func TestErrorsOfHead(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = resp.Body.Close()
-		if got := resp.Header.Get("X-Minio-Error-Code"); got != want || !strings.HasSuffix(resp.Header.Get("X-Minio-Error-Desc"), `."`) {
-			t.Errorf("%v: %v, want %s", s, resp.Header, want)
+		if got := resp.Header.Get("X-Minio-Error-Code"); got != want {
+			t.Errorf("%v: error code: got %q, want %q", s, got, want)
+		} else if actual := resp.Header.Get("X-Minio-Error-Desc"); !strings.HasSuffix(actual, `."`) {
+			t.Errorf("%v: error description: got %q, want it to end in %q", s, actual, `."`)
 		}
 	}
 }
@@ -225,8 +230,10 @@ func TestSigV2Off(t *testing.T) {
 	if req.Header.Get("Authorization") == "" {
 		t.Fatal("the request has no Authorization header, want a signed one")
 	}
-	if status, code, body := answer(t, req); status != 400 || code != "InvalidRequest" {
-		t.Errorf("open mode: %d %s", status, body)
+	if status, code, body := answer(t, req); status != 400 {
+		t.Errorf("open mode: status: got %v, want 400\n%s", status, body)
+	} else if code != "InvalidRequest" {
+		t.Errorf("open mode: code: got %q, want %q\n%s", code, "InvalidRequest", body)
 	}
 }
 
@@ -280,12 +287,16 @@ func TestPresignedBody(t *testing.T) {
 	if status, code := put("alice", "hello", hash, conformance.SHA256("hello")); status != 200 {
 		t.Errorf("the same body again: %d %s", status, code)
 	}
-	if status, code := put("alice", "other"); status != 400 || code != "XAmzContentSHA256Mismatch" {
-		t.Errorf("another: %d %s", status, code)
+	if status, code := put("alice", "other"); status != 400 {
+		t.Errorf("another body: status: got %v, want 400", status)
+	} else if code != "XAmzContentSHA256Mismatch" {
+		t.Errorf("another body: code: got %q, want %q", code, "XAmzContentSHA256Mismatch")
 	}
 	for _, v := range []string{"UNSIGNED-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER", conformance.SHA256("other")} {
-		if status, code := put("alice", "other", hash, v); status != 403 || code != "AccessDenied" {
-			t.Errorf("another, and a header of %s: %d %s", v, status, code)
+		if status, code := put("alice", "other", hash, v); status != 403 {
+			t.Errorf("another body, and a header of %v: status: got %v, want 403", v, status)
+		} else if code != "AccessDenied" {
+			t.Errorf("another body, and a header of %v: code: got %q, want %q", v, code, "AccessDenied")
 		}
 	}
 	w.ok("alice", "PUT /bucket?policy", deny("s3:PutObject", "bucket/*", `{"StringEquals":{"s3:x-amz-content-sha256":"UNSIGNED-PAYLOAD"}}`))
@@ -297,8 +308,10 @@ func TestPresignedBody(t *testing.T) {
 		t.Fatal(err)
 	}
 	conformance.Signer{AccessKey: "bob", Secret: w.signers["bob"].secret}.Presign(req, "60")
-	if status, code, _ := answer(t, req); status != 403 || code != "AccessDenied" {
-		t.Errorf("unsigned: %d %s", status, code)
+	if status, code, _ := answer(t, req); status != 403 {
+		t.Errorf("unsigned: status: got %v, want 403", status)
+	} else if code != "AccessDenied" {
+		t.Errorf("unsigned: code: got %q, want %q", code, "AccessDenied")
 	}
 }
 
@@ -319,8 +332,12 @@ func TestPresignedV2SubResource(t *testing.T) {
 		}
 		conformance.Signer{AccessKey: "alice", Secret: w.signers["alice"].secret}.PresignV2(req, time.Now().Add(time.Minute))
 		req.URL.RawQuery += "&" + tc.more
-		if status, code, _ := answer(t, req); status != 403 || code != "SignatureDoesNotMatch" {
-			t.Errorf("%s %s?%s: %d %s", tc.method, tc.path, tc.more, status, code)
+		status, code, _ := answer(t, req)
+		if status != 403 {
+			t.Errorf("%v %v?%v: status: got %v, want 403", tc.method, tc.path, tc.more, status)
+		}
+		if code != "SignatureDoesNotMatch" {
+			t.Errorf("%v %v?%v: code: got %q, want %q", tc.method, tc.path, tc.more, code, "SignatureDoesNotMatch")
 		}
 	}
 }

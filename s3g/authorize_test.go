@@ -69,8 +69,10 @@ func (w *town) ok(who, op, body string, header ...string) string {
 func (w *town) fails(who, op, body string, status int, code string, header ...string) {
 	w.Helper()
 	got, gotCode, doc := w.do(who, op, body, header...)
-	if got != status || gotCode != code && !strings.HasPrefix(op, "HEAD") {
-		w.Errorf("%s by %q: %d %s, want %d %s", op, who, got, doc, status, code)
+	if got != status {
+		w.Errorf("%v by %q: status: got %v, want %v\n%s", op, who, got, status, doc)
+	} else if gotCode != code && !strings.HasPrefix(op, "HEAD") {
+		w.Errorf("%v by %q: code: got %q, want %q\n%s", op, who, gotCode, code, doc)
 	}
 }
 
@@ -124,8 +126,12 @@ func TestCrossUserDenials(t *testing.T) {
 	w.fails("bob", "GET /missing-bucket", "", 404, "NoSuchBucket")
 	w.fails("", "GET /missing-bucket/k", "", 404, "NoSuchBucket")
 	w.fails("alice", "GET /bucket/missing", "", 404, "NoSuchKey")
-	if list := w.ok("bob", "GET /", ""); strings.Contains(list, "<Name>bucket</Name>") || !strings.Contains(list, "<Name>bobs</Name>") {
-		t.Error(list)
+	list := w.ok("bob", "GET /", "")
+	if strings.Contains(list, "<Name>bucket</Name>") {
+		t.Errorf("bob's buckets: got %q, want it without %q", list, "<Name>bucket</Name>")
+	}
+	if !strings.Contains(list, "<Name>bobs</Name>") {
+		t.Errorf("bob's buckets: got %q, want it to contain %q", list, "<Name>bobs</Name>")
 	}
 	if got := w.ok("alice", "GET /bucket/k", ""); got != "secret" {
 		t.Error(got)
@@ -254,8 +260,10 @@ func TestOpenModeStoresPermissions(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(step.op, " ")
 		status, _, body := ask(t, method, url+path, step.body, step.header...)
-		if status >= 300 || !strings.Contains(body, step.want) {
-			t.Errorf("%s: %d %s", step.op, status, body)
+		if status >= 300 {
+			t.Errorf("%v: got the status %v, want less than 300: %v", step.op, status, body)
+		} else if !strings.Contains(body, step.want) {
+			t.Errorf("%v: body: got %q, want it to contain %q", step.op, body, step.want)
 		}
 	}
 }
@@ -274,8 +282,10 @@ func TestAnonymous(t *testing.T) {
 	if status := post(); status != 403 {
 		t.Errorf("form: %d", status)
 	}
-	if status, h, _ := ask(t, "HEAD", w.url+"/bucket", ""); status != 403 || h.Get("X-Amz-Bucket-Region") != "us-east-1" {
-		t.Errorf("HEAD: %d %v", status, h)
+	if status, h, _ := ask(t, "HEAD", w.url+"/bucket", ""); status != 403 {
+		t.Errorf("HEAD: status: got %v, want 403", status)
+	} else if got := h.Get("X-Amz-Bucket-Region"); got != "us-east-1" {
+		t.Errorf("HEAD: region: got %q, want %q", got, "us-east-1")
 	}
 	w.ok("alice", "PUT /bucket?acl", "", "x-amz-acl", "public-read-write")
 	if status := post(); status >= 300 {
@@ -452,8 +462,10 @@ func TestUploadsBelongToTheirInitiator(t *testing.T) {
 		}
 	}
 	w.denied("", "POST /bucket/k?uploads", "")
-	if got := w.ok("alice", "GET "+at, ""); strings.Count(got, "<Part>") != 1 || !strings.Contains(got, md5Hex("bob's")) {
-		t.Error(got)
+	if got := w.ok("alice", "GET "+at, ""); strings.Count(got, "<Part>") != 1 {
+		t.Errorf("got %v, want exactly one part", got)
+	} else if want := md5Hex("bob's"); !strings.Contains(got, want) {
+		t.Errorf("got %v, want the ETag %v", got, want)
 	}
 	w.ok("bob", "POST "+at, complete)
 	if got := w.ok("bob", "GET /bucket/k", ""); got != "bob's" {
@@ -638,8 +650,12 @@ func TestBypassAndMultiDelete(t *testing.T) {
 	w.ok("alice", "PUT /bucket?policy", strings.ReplaceAll(jsonPolicy("Allow", `{"AWS":"bob"}`, `"s3:DeleteObjectVersion","s3:BypassGovernanceRetention"`, ""), "bucket/*", "bucket/a/*"))
 	doc := "<Delete><Object><Key>b/k</Key></Object><Object><Key>a/k</Key></Object><Object><Key>a/k</Key><VersionId>" + version + "</VersionId></Object></Delete>"
 	got := w.ok("bob", "POST /bucket?delete", doc, "Content-MD5", contentMD5(doc), "x-amz-bypass-governance-retention", "true")
-	if strings.Count(got, "<Code>AccessDenied</Code>") != 2 || !strings.Contains(got, "<Deleted><Key>a/k</Key><VersionId>"+version) {
-		t.Error(got)
+	if actual := strings.Count(got, "<Code>AccessDenied</Code>"); actual != 2 {
+		t.Errorf("denied deletions in %v: got %v, want 2", got, actual)
+	}
+	if !strings.Contains(got, "<Deleted><Key>a/k</Key><VersionId>"+version) {
+		t.Errorf("result of the deletion: got %q, want it to contain %q",
+			got, "<Deleted><Key>a/k</Key><VersionId>"+version)
 	}
 }
 
@@ -743,8 +759,10 @@ func TestExpensivePolicy(t *testing.T) {
 	w.ok("alice", "PUT /bucket?policy", jsonPolicy("Deny", `"*"`, `"s3:*"`, `,"Condition":{"StringLike":{"aws:UserAgent":[`+patterns+`]}}`))
 	doc := "<Delete>" + strings.Repeat("<Object><Key>k</Key></Object>", 20) + "</Delete>"
 	got := w.ok("alice", "POST /bucket?delete", doc, "Content-MD5", contentMD5(doc), "User-Agent", strings.Repeat("a", 7000))
-	if strings.Count(got, "AccessDenied") != 20 || !strings.Contains(w.log.String(), "too much work") {
-		t.Errorf("%s\n%s", got, w.log)
+	if actual := strings.Count(got, "AccessDenied"); actual != 20 {
+		t.Errorf("denied deletions in %v: got %v, want 20", got, actual)
+	} else if actual := w.log.String(); !strings.Contains(actual, "too much work") {
+		t.Errorf("log: got %q, want it to contain %q", actual, "too much work")
 	}
 	w.ok("alice", "DELETE /bucket?policy", "", "User-Agent", strings.Repeat("a", 7000))
 }

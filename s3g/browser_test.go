@@ -67,8 +67,10 @@ func TestPagesInOpenMode(t *testing.T) {
 		if strings.Contains(strings.Join(header, " "), ".s3-website.") { // as on AWS, errors of websites are HTML
 			code = "<li>Code: AccessForbidden</li>"
 		}
-		if status != c.status || status == http.StatusForbidden && !strings.Contains(body, code) {
-			t.Errorf("%s %v: %d %v %s", c.op, header, status, h, body)
+		if status != c.status {
+			t.Errorf("%v %v: got the status %v, want %v: %v %v", c.op, header, status, c.status, h, body)
+		} else if status == http.StatusForbidden && !strings.Contains(body, code) {
+			t.Errorf("%v %v: body: got %q, want it to contain %q", c.op, header, body, code)
 		}
 	}
 }

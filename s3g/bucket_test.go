@@ -65,8 +65,10 @@ func TestLifecycleConfiguration(t *testing.T) {
 		{do: "DELETE /bucket?lifecycle", status: 204},
 		{do: "GET /bucket?lifecycle", status: 404, has: code("NoSuchLifecycleConfiguration")},
 	})
-	if status, _, got := ask(t, "PUT", url+"/bucket?lifecycle", doc); status != 400 || !strings.Contains(got, "Content-MD5") {
-		t.Errorf("without a digest: %d %s", status, got)
+	if status, _, got := ask(t, "PUT", url+"/bucket?lifecycle", doc); status != 400 {
+		t.Errorf("without a digest: status: got %v, want 400", status)
+	} else if !strings.Contains(got, "Content-MD5") {
+		t.Errorf("without a digest: body: got %q, want it to contain %q", got, "Content-MD5")
 	}
 }
 
@@ -131,8 +133,11 @@ func TestBadLifecycleConfiguration(t *testing.T) {
 		{enabledRule("<Filter><ObjectSizeLessThan>9</ObjectSizeLessThan></Filter><AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>"), "InvalidRequest"},
 	} {
 		status, _, body := ask(t, "PUT", url+"/bucket?lifecycle", c.doc, "Content-MD5", digestOf(c.doc))
-		if status != 400 || !strings.Contains(body, "<Code>"+c.code+"</Code>") {
-			t.Errorf("%.300s: %d %s, want %s", c.doc, status, body, c.code)
+		if status != 400 {
+			t.Errorf("%.300s: status = %v, want 400: %s", c.doc, status, body)
+		}
+		if !strings.Contains(body, "<Code>"+c.code+"</Code>") {
+			t.Errorf("%.300s: body = %q, want the code %s", c.doc, body, c.code)
 		}
 	}
 }
@@ -264,8 +269,11 @@ func TestBadNotificationConfiguration(t *testing.T) {
 		{notificationDoc("<EventBridgeConfiguration/>"), 501, "NotImplemented"},
 	} {
 		status, _, body := ask(t, "PUT", url+"/bucket?notification", c.doc)
-		if status != c.status || !strings.Contains(body, "<Code>"+c.code+"</Code>") {
-			t.Errorf("%.200s: %d %s, want %s", c.doc, status, body, c.code)
+		if status != c.status {
+			t.Errorf("%.200s: status = %v, want %v: %s", c.doc, status, c.status, body)
+		}
+		if !strings.Contains(body, "<Code>"+c.code+"</Code>") {
+			t.Errorf("%.200s: body = %q, want the code %s", c.doc, body, c.code)
 		}
 	}
 	if _, _, body := ask(t, "PUT", url+"/bucket?notification", notificationDoc(queue("a", "unknown", onCreate))); !strings.Contains(body, "Unable to validate the following destination configurations") {
@@ -298,13 +306,19 @@ func TestBucketCors(t *testing.T) {
 		{"DELETE", "/absent?cors", "", 404, "NoSuchBucket"},
 	} {
 		status, _, body := ask(t, step.method, url+step.path, step.body)
-		if status != step.status || !strings.Contains(body, step.want) {
-			t.Errorf("%s %s: %d %s, want %d %s", step.method, step.path, status, body, step.status, step.want)
+		if status != step.status {
+			t.Errorf("%s %s: status = %v, want %v: %s", step.method, step.path, status, step.status, body)
+		}
+		if !strings.Contains(body, step.want) {
+			t.Errorf("%s %s: body = %q, want it to contain %q", step.method, step.path, body, step.want)
 		}
 	}
 	status, _, body := ask(t, "PUT", url+"/bucket?cors", corsRules, "Content-MD5", "1B2M2Y8AsgTpgAmY7PhCfg==")
-	if status != 400 || !strings.Contains(body, "BadDigest") {
-		t.Errorf("a wrong digest: %d %s", status, body)
+	if status != 400 {
+		t.Errorf("a wrong digest: status = %v, want 400: %s", status, body)
+	}
+	if !strings.Contains(body, "BadDigest") {
+		t.Errorf("a wrong digest: body = %q, want it to contain BadDigest", body)
 	}
 }
 
@@ -336,8 +350,11 @@ func TestPreflight(t *testing.T) {
 		{"/bucket", []string{origin, "http://a.example.com", method, "GET", "Authorization", "nonsense"}, 200, ""},
 	} {
 		status, h, body := ask(t, "OPTIONS", url+tc.path, "", tc.header...)
-		if status != tc.status || !strings.Contains(body, tc.want) {
-			t.Errorf("%s %v: %d %s, want %d %s", tc.path, tc.header, status, body, tc.status, tc.want)
+		if status != tc.status {
+			t.Errorf("%s %v: status = %v, want %v: %s", tc.path, tc.header, status, tc.status, body)
+		}
+		if !strings.Contains(body, tc.want) {
+			t.Errorf("%s %v: body = %q, want it to contain %q", tc.path, tc.header, body, tc.want)
 		}
 		if allowed := h.Get("Access-Control-Allow-Origin"); (allowed == "http://a.example.com") != (status == 200) {
 			t.Errorf("%s %v: allows %q", tc.path, tc.header, allowed)
@@ -365,8 +382,13 @@ func TestCrossOrigin(t *testing.T) {
 	allowed := func(method, path string, header ...string) string {
 		t.Helper()
 		_, h, _ := ask(t, method, url+path, "", append([]string{"Origin", "http://a.example.com"}, header...)...)
-		if h.Get("Access-Control-Allow-Origin") != "" && (h.Get("Vary") == "" || h.Get("Access-Control-Expose-Headers") != "ETag") {
-			t.Errorf("%s %s: %v", method, path, h)
+		if h.Get("Access-Control-Allow-Origin") != "" {
+			if h.Get("Vary") == "" {
+				t.Errorf("%s %s: Vary = %q, want one", method, path, h.Get("Vary"))
+			}
+			if h.Get("Access-Control-Expose-Headers") != "ETag" {
+				t.Errorf("%s %s: Access-Control-Expose-Headers = %q, want ETag", method, path, h.Get("Access-Control-Expose-Headers"))
+			}
 		}
 		return h.Get("Access-Control-Allow-Origin")
 	}
@@ -438,8 +460,10 @@ func TestBucketEncryption(t *testing.T) {
 	}
 	_, url := serve(t, func(c *s3g.Config) { c.ClusterKeys, c.KMS = keyring(t, "k1"), vault })
 	ask(t, "PUT", url+"/bucket", "")
-	if status, _, body := ask(t, "GET", url+"/bucket?encryption", ""); status != 404 || !strings.Contains(body, "<Code>ServerSideEncryptionConfigurationNotFoundError</Code>") {
-		t.Errorf("none: %d %s", status, body)
+	if status, _, body := ask(t, "GET", url+"/bucket?encryption", ""); status != 404 {
+		t.Errorf("none: status = %v, want 404: %s", status, body)
+	} else if !strings.Contains(body, "<Code>ServerSideEncryptionConfigurationNotFoundError</Code>") {
+		t.Errorf("none: body = %q, want it to contain <Code>ServerSideEncryptionConfigurationNotFoundError</Code>", body)
 	}
 	for _, tc := range []struct {
 		name, doc string
@@ -459,14 +483,19 @@ func TestBucketEncryption(t *testing.T) {
 		{"KMS", encryptionDoc(byKMS), 200, encryptionDoc(byKMS)},
 	} {
 		status, _, body := ask(t, "PUT", url+"/bucket?encryption", tc.doc)
-		if status != tc.status || status != 200 && !strings.Contains(body, "<Code>"+tc.want) {
-			t.Errorf("%s: %d %s", tc.name, status, body)
+		if status != tc.status {
+			t.Errorf("%s: status = %v, want %v: %s", tc.name, status, tc.status, body)
+		}
+		if status != 200 && !strings.Contains(body, "<Code>"+tc.want) {
+			t.Errorf("%s: body = %q, want the code %s", tc.name, body, tc.want)
 		}
 		if status != 200 {
 			continue
 		}
-		if status, _, body := ask(t, "GET", url+"/bucket?encryption", ""); status != 200 || !strings.Contains(body, tc.want) {
-			t.Errorf("%s: %d %s", tc.name, status, body)
+		if status, _, body := ask(t, "GET", url+"/bucket?encryption", ""); status != 200 {
+			t.Errorf("%s: status = %v, want 200: %s", tc.name, status, body)
+		} else if !strings.Contains(body, tc.want) {
+			t.Errorf("%s: body = %q, want it to contain %q", tc.name, body, tc.want)
 		}
 	}
 	for range 2 {
@@ -478,8 +507,12 @@ func TestBucketEncryption(t *testing.T) {
 		t.Errorf("after delete: %d", status)
 	}
 	for _, method := range []string{"GET", "PUT", "DELETE"} {
-		if status, _, body := ask(t, method, url+"/missing?encryption", encryptionDoc(byAES)); status != 404 || !strings.Contains(body, "<Code>NoSuchBucket</Code>") {
-			t.Errorf("%s of a missing bucket: %d %s", method, status, body)
+		status, _, body := ask(t, method, url+"/missing?encryption", encryptionDoc(byAES))
+		if status != 404 {
+			t.Errorf("%s of a missing bucket: status = %v, want 404: %s", method, status, body)
+		}
+		if !strings.Contains(body, "<Code>NoSuchBucket</Code>") {
+			t.Errorf("%s of a missing bucket: body = %q, want it to contain <Code>NoSuchBucket</Code>", method, body)
 		}
 	}
 }
@@ -550,8 +583,10 @@ func TestDefaultEncryptionElsewhere(t *testing.T) {
 		status, h, _ := ask(t, "PUT", one+"/bucket/k", "x")
 		return status, h.Get(sseName)
 	}
-	if status, sse := put(); status != 200 || sse != "" {
-		t.Fatalf("%d %q", status, sse)
+	if status, sse := put(); status != 200 {
+		t.Fatalf("status = %v, want 200", status)
+	} else if sse != "" {
+		t.Fatalf("sse = %q, want none", sse)
 	}
 	if status, _, body := ask(t, "PUT", other+"/bucket?encryption", encryptionDoc(byAES)); status != 200 {
 		t.Fatalf("%d %s", status, body)
@@ -559,8 +594,10 @@ func TestDefaultEncryptionElsewhere(t *testing.T) {
 	if status, _ := put(); status != 503 {
 		t.Errorf("plain bytes: %d", status)
 	}
-	if status, sse := put(); status != 200 || sse != "AES256" {
-		t.Errorf("the next try: %d %q", status, sse)
+	if status, sse := put(); status != 200 {
+		t.Errorf("the next try: status = %v, want 200", status)
+	} else if sse != "AES256" {
+		t.Errorf("the next try: sse = %q, want AES256", sse)
 	}
 }
 
@@ -580,8 +617,11 @@ func TestAbsentConfigurations(t *testing.T) {
 		{"DELETE", "/bucket?replication", 204, ""},
 	} {
 		status, _, body := ask(t, tc.method, url+tc.path, "")
-		if status != tc.status || tc.code != "" && !strings.Contains(body, "<Code>"+tc.code+"</Code>") {
-			t.Errorf("%s %s: %d %s, want %d %s", tc.method, tc.path, status, body, tc.status, tc.code)
+		if status != tc.status {
+			t.Errorf("%s %s: status = %v, want %v: %s", tc.method, tc.path, status, tc.status, body)
+		}
+		if tc.code != "" && !strings.Contains(body, "<Code>"+tc.code+"</Code>") {
+			t.Errorf("%s %s: body = %q, want the code %s", tc.method, tc.path, body, tc.code)
 		}
 	}
 }
@@ -608,8 +648,11 @@ func TestHeaderLimits(t *testing.T) {
 		{"in several", append(many(15, 130), "X-One", strings.Repeat("v", 3<<10), "X-Two", strings.Repeat("v", 3<<10)), 400, "RequestHeaderSectionTooLarge"},
 	} {
 		status, _, body := ask(t, "PUT", url+"/bucket/k", "x", tc.header...)
-		if status != tc.status || tc.code != "" && !strings.Contains(body, "<Code>"+tc.code+"</Code>") {
-			t.Errorf("%s: %d %s, want %d %s", tc.name, status, body, tc.status, tc.code)
+		if status != tc.status {
+			t.Errorf("%s: status = %v, want %v: %s", tc.name, status, tc.status, body)
+		}
+		if tc.code != "" && !strings.Contains(body, "<Code>"+tc.code+"</Code>") {
+			t.Errorf("%s: body = %q, want the code %s", tc.name, body, tc.code)
 		}
 	}
 }
@@ -624,8 +667,10 @@ func TestDeleteBucketWithUploads(t *testing.T) {
 		ask(t, "POST", url+"/bucket/"+key+"?uploads", "")
 	}
 	_, h, _ := ask(t, "DELETE", url+"/bucket/k", "") // a delete marker is a version
-	if status, _, body := ask(t, "DELETE", url+"/bucket", ""); status != 409 || !strings.Contains(body, "<Code>BucketNotEmpty</Code>") {
-		t.Errorf("with a delete marker: %d %s", status, body)
+	if status, _, body := ask(t, "DELETE", url+"/bucket", ""); status != 409 {
+		t.Errorf("with a delete marker: status = %v, want 409: %s", status, body)
+	} else if !strings.Contains(body, "<Code>BucketNotEmpty</Code>") {
+		t.Errorf("with a delete marker: body = %q, want it to contain <Code>BucketNotEmpty</Code>", body)
 	}
 	if _, _, body := ask(t, "GET", url+"/bucket?uploads", ""); strings.Count(body, "<UploadId>") != 3 {
 		t.Errorf("uploads: %s", body)

@@ -59,8 +59,10 @@ func TestCompatibilityPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, err := os.ReadFile(compatibilityPage); err != nil || !bytes.Equal(got, page.Bytes()) {
-		t.Errorf("docs/reference/s3-compatibility.md is out of date (%v): run go test ./s3g -run TestCompatibilityPage -update", err)
+	if got, err := os.ReadFile(compatibilityPage); err != nil {
+		t.Error(err)
+	} else if !bytes.Equal(got, page.Bytes()) {
+		t.Error("docs/reference/s3-compatibility.md is out of date: run go test ./s3g -run TestCompatibilityPage -update")
 	}
 }
 

@@ -51,8 +51,10 @@ func TestClusterOperations(t *testing.T) {
 	w.ok("root", "PUT /photos?ozone-quota", `{"QuotaBytes":10,"QuotaObjects":5}`)
 	has(w.ok("alice", "GET /photos?ozone-quota", ""), `"QuotaBytes":10,"QuotaObjects":5`)
 	w.denied("bob", "GET /photos?ozone-quota", "")
-	if status, code, _ := w.do("alice", "PUT /photos/dog.jpg", "123"); status < 400 || code != "QuotaExceeded" {
-		t.Errorf("over the limit: %d %s", status, code)
+	if status, code, _ := w.do("alice", "PUT /photos/dog.jpg", "123"); status < 400 {
+		t.Errorf("over the limit: status = %v, want at least 400", status)
+	} else if code != "QuotaExceeded" {
+		t.Errorf("over the limit: code = %q, want QuotaExceeded", code)
 	}
 	w.fails("root", "PUT /photos?ozone-quota", `{"QuotaBytes":-1}`, 400, "InvalidRequest")
 
@@ -152,8 +154,11 @@ func TestArchiveIsCompleteOrInvalid(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	content, err := io.ReadAll(resp.Body)
-	if resp.StatusCode != http.StatusOK || err == nil {
-		t.Errorf("status %d, %d bytes, error %v", resp.StatusCode, len(content), err)
+	if resp.StatusCode != http.StatusOK {
+		t.Errorf("status = %v, want %v", resp.StatusCode, http.StatusOK)
+	}
+	if err == nil {
+		t.Errorf("read %d bytes without an error, want an error", len(content))
 	}
 	if _, err := zip.NewReader(strings.NewReader(string(content)), int64(len(content))); err == nil {
 		t.Error("a part of an archive is a valid archive")

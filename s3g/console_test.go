@@ -157,13 +157,18 @@ func TestConsoleIsolation(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer archive.Body.Close()
-	if policy := archive.Header.Get("Content-Security-Policy"); archive.StatusCode != 200 || !strings.HasPrefix(policy, "sandbox ") {
-		t.Errorf("a signed archive has the status %d and the policy %q, want 200 and a sandbox", archive.StatusCode, policy)
+	if policy := archive.Header.Get("Content-Security-Policy"); archive.StatusCode != 200 {
+		t.Errorf("a signed archive: status = %v, want 200", archive.StatusCode)
+	} else if !strings.HasPrefix(policy, "sandbox ") {
+		t.Errorf("a signed archive: policy = %q, want it to start with %q", policy, "sandbox ")
 	}
 	_, url := serve(t, func(c *s3g.Config) { c.Secure, c.Console = true, false })
 	status, h, _ := ask(t, "GET", url+"/", "", "User-Agent", "Mozilla/5.0", "Accept", "text/html")
-	if status != 403 || h.Get("Content-Security-Policy") != "" {
-		t.Errorf("without a console: %d %v", status, h)
+	if status != 403 {
+		t.Errorf("without a console: status = %v, want 403", status)
+	}
+	if h.Get("Content-Security-Policy") != "" {
+		t.Errorf("without a console: Content-Security-Policy = %q, want none", h.Get("Content-Security-Policy"))
 	}
 	if status, _, _ := ask(t, "GET", url+"/_console/", ""); status != 404 {
 		t.Errorf("the console is off: %d", status)

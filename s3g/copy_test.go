@@ -139,8 +139,10 @@ func TestCopyNeverMixesTwoVersions(t *testing.T) {
 				copyFrom("source", k.source, k.write, []string{"X-Amz-Checksum-Algorithm", "CRC32"})...)
 			h, text := expect(t, "GET", bucket+"/copy", "", 200, "", withChecksum(k.read...)...)
 			_, tags := expect(t, "GET", bucket+"/copy?tagging", "", 200, "")
-			if between(tags, "<Value>", "<") != text || h.Get("X-Amz-Checksum-Crc32") != crc32Of(text) {
-				t.Errorf("%s, versions %s: %q has %s and %v", k.name, versions, text, tags, h)
+			if got := between(tags, "<Value>", "<"); got != text {
+				t.Errorf("%s, versions %s: tag = %q, want %q", k.name, versions, got, text)
+			} else if h.Get("X-Amz-Checksum-Crc32") != crc32Of(text) {
+				t.Errorf("%s, versions %s: X-Amz-Checksum-Crc32 = %q, want %q", k.name, versions, h.Get("X-Amz-Checksum-Crc32"), crc32Of(text))
 			}
 		}
 	}
@@ -158,8 +160,12 @@ func TestCopyOfAnImportedVersionHasItsDataKey(t *testing.T) {
 	for _, n := range []string{"3", "2"} {
 		store.beforeCopy.Store(new(func() { expect(t, "DELETE", version+n, "", 204, "") }))
 		status, _, body := ask(t, "PUT", bucket+"/copy"+n, "", copyFrom("source", encrypted)...)
-		if read, _, _ := ask(t, "GET", bucket+"/copy"+n, ""); status != 200 || read != 200 {
-			t.Errorf("the copy: %d %s; its GET: %d", status, body, read)
+		read, _, _ := ask(t, "GET", bucket+"/copy"+n, "")
+		if status != 200 {
+			t.Errorf("the copy: status = %v, want 200: %s", status, body)
+		}
+		if read != 200 {
+			t.Errorf("GET of the copy: status = %v, want 200", read)
 		}
 	}
 }

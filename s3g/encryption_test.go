@@ -101,8 +101,10 @@ func TestEncryptedObjects(t *testing.T) {
 			}
 			checkEncryption(t, name+" PUT", k, h)
 			etag := strings.Trim(h.Get("ETag"), `"`)
-			if plain := etag == md5Hex(body); plain != (k.read == nil) || len(etag) != 32 {
-				t.Errorf("%s: ETag %s, of MD5: %v", name, etag, plain)
+			if plain := etag == md5Hex(body); plain != (k.read == nil) {
+				t.Errorf("%s: the ETag %s is the MD5: got %t, want %t", name, etag, plain, k.read == nil)
+			} else if len(etag) != 32 {
+				t.Errorf("%s: the ETag %s has %d characters, want 32", name, etag, len(etag))
 			}
 			status, h, answer = ask(t, "GET", url+"/"+name, "", k.read...)
 			switch {
@@ -183,8 +185,10 @@ func notInPlain(t *testing.T, store *store, name, body string, encrypted bool) {
 	if len(body) >= 16 && bytes.Contains(stored.Bytes(), []byte(body[len(body)-16:])) == encrypted {
 		t.Errorf("%s: stored in plain: %v", name, !encrypted)
 	}
-	if o.Size != int64(len(body)) || o.StoredSize() != int64(stored.Len()) {
-		t.Errorf("%s: size %d, stored %d, %d", name, o.Size, o.StoredSize(), stored.Len())
+	if o.Size != int64(len(body)) {
+		t.Errorf("%s: size = %v, want %v", name, o.Size, len(body))
+	} else if got := o.StoredSize(); got != int64(stored.Len()) {
+		t.Errorf("%s: stored size = %v, want %v", name, got, stored.Len())
 	}
 }
 
@@ -231,11 +235,17 @@ func TestEncryptionErrors(t *testing.T) {
 		{"read with half a key", "GET", "c", without(2), 400, "InvalidArgument"},
 	} {
 		status, _, body := ask(t, tc.method, url+"/"+tc.key, "", tc.header...)
-		if status != tc.status || tc.want != "" && !strings.Contains(body, "<Code>"+tc.want) {
-			t.Errorf("%s: %d %s", tc.name, status, body)
+		if status != tc.status {
+			t.Errorf("%s: status = %v, want %v: %s", tc.name, status, tc.status, body)
 		}
-		if strings.Contains(body, c[3]) || strings.Contains(body, other[3]) {
-			t.Errorf("%s: the answer has the key", tc.name)
+		if tc.want != "" && !strings.Contains(body, "<Code>"+tc.want) {
+			t.Errorf("%s: body = %q, want the code %s", tc.name, body, tc.want)
+		}
+		if strings.Contains(body, c[3]) {
+			t.Errorf("%s: the answer has the object's key: %s", tc.name, body)
+		}
+		if strings.Contains(body, other[3]) {
+			t.Errorf("%s: the answer has the other key: %s", tc.name, body)
 		}
 	}
 	if status, _, _ := ask(t, "GET", url+"/k", ""); status != 404 {
@@ -256,8 +266,12 @@ func TestEncryptionConfigured(t *testing.T) {
 		{customer("c", ""), 400, "must be made over a secure connection."},
 		{[]string{sseName, "AES256"}, 501, "ozone.s3g.sse.key.file"},
 	} {
-		if status, _, body := ask(t, "PUT", url+"/bucket/k", "x", tc.header...); status != tc.status || !strings.Contains(body, tc.want) {
-			t.Errorf("%d %s", status, body)
+		status, _, body := ask(t, "PUT", url+"/bucket/k", "x", tc.header...)
+		if status != tc.status {
+			t.Errorf("status = %v, want %v: %s", status, tc.status, body)
+		}
+		if !strings.Contains(body, tc.want) {
+			t.Errorf("body = %q, want it to contain %q", body, tc.want)
 		}
 	}
 }
@@ -275,8 +289,12 @@ func TestEncryptedCopies(t *testing.T) {
 			name := from.name + "-" + to.name
 			header := append([]string{"x-amz-copy-source", "bucket/" + from.name}, append(to.write, from.source...)...)
 			status, h, answer := ask(t, "PUT", url+"/"+name, "", header...)
-			if status != 200 || !strings.Contains(answer, "<ETag>") {
-				t.Errorf("%s: %d %s", name, status, answer)
+			if status != 200 {
+				t.Errorf("%s: status = %v, want 200: %s", name, status, answer)
+				continue
+			}
+			if !strings.Contains(answer, "<ETag>") {
+				t.Errorf("%s: answer = %q, want it to contain <ETag>", name, answer)
 				continue
 			}
 			for _, condition := range [][]string{{"If-None-Match", "*"}, {"If-Match", `"other"`}} {
@@ -310,8 +328,10 @@ func TestEncryptedCopies(t *testing.T) {
 			}
 		}
 	}
-	if status, _, answer := ask(t, "PUT", url+"/refused", "", append([]string{"x-amz-copy-source", "bucket/plain"}, customer("c", "copy-source-")...)...); status != 400 || !strings.Contains(answer, "not applicable") {
-		t.Errorf("a key for a plain source: %d %s", status, answer)
+	if status, _, answer := ask(t, "PUT", url+"/refused", "", append([]string{"x-amz-copy-source", "bucket/plain"}, customer("c", "copy-source-")...)...); status != 400 {
+		t.Errorf("a key for a plain source: status = %v, want 400: %s", status, answer)
+	} else if !strings.Contains(answer, "not applicable") {
+		t.Errorf("a key for a plain source: answer = %q, want it to contain %q", answer, "not applicable")
 	}
 	if status, _, _ := ask(t, "HEAD", url+"/refused", ""); status != 404 {
 		t.Errorf("a refused copy was stored: %d", status)
@@ -415,8 +435,11 @@ func startUpload(t *testing.T, url string, k kind) string {
 	t.Helper()
 	status, h, body := ask(t, "POST", url+"?uploads", "", k.write...)
 	id := uploadID.FindStringSubmatch(body)
-	if status != 200 || id == nil {
-		t.Fatalf("%d %s", status, body)
+	if status != 200 {
+		t.Fatalf("status = %v, want 200: %s", status, body)
+	}
+	if id == nil {
+		t.Fatalf("body = %q, want an upload ID", body)
 	}
 	checkEncryption(t, k.name+" upload", k, h)
 	return id[1]
@@ -429,8 +452,11 @@ func completeUpload(t *testing.T, url string, k kind, etags []string) {
 		fmt.Fprintf(&doc, "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, etag)
 	}
 	status, h, body := ask(t, "POST", url, "<CompleteMultipartUpload>"+doc.String()+"</CompleteMultipartUpload>", k.read...)
-	if status != 200 || !strings.Contains(body, fmt.Sprintf("-%d&quot;</ETag>", len(etags))) {
-		t.Fatalf("complete: %d %s", status, body)
+	if status != 200 {
+		t.Fatalf("complete: status = %v, want 200: %s", status, body)
+	}
+	if !strings.Contains(body, fmt.Sprintf("-%d&quot;</ETag>", len(etags))) {
+		t.Fatalf("complete: body = %q, want an ETag of %d parts", body, len(etags))
 	}
 	if k.read == nil { // as on AWS, the response of Complete has no headers about a customer key
 		checkEncryption(t, k.name+" complete", k, h)
@@ -467,8 +493,11 @@ func TestEncryptedUploads(t *testing.T) {
 			header := append([]string{"x-amz-copy-source", "bucket/source-" + from.name, "x-amz-copy-source-range", "bytes=5-140000"}, append(k.read, from.source...)...)
 			status, h, answer := ask(t, "PUT", at+"&partNumber=3", "", header...)
 			etag := xmlETag.FindStringSubmatch(answer)
-			if status != 200 || etag == nil {
-				t.Fatalf("%s from %s: %d %s", name, from.name, status, answer)
+			if status != 200 {
+				t.Fatalf("%s from %s: status = %v, want 200: %s", name, from.name, status, answer)
+			}
+			if etag == nil {
+				t.Fatalf("%s from %s: answer = %q, want an ETag", name, from.name, answer)
 			}
 			checkEncryption(t, name+" copied part", k, h)
 			etags = append(etags[:2], etag[1])
@@ -476,27 +505,37 @@ func TestEncryptedUploads(t *testing.T) {
 		body += source[5:140001]
 		completeUpload(t, at, k, etags)
 		status, h, answer := ask(t, "GET", url+"/"+name, "", k.read...)
-		if status != 200 || answer != body {
-			t.Errorf("%s: %d, %d bytes of %d", name, status, len(answer), len(body))
+		if status != 200 {
+			t.Errorf("%s: status = %v, want 200", name, status)
+		}
+		if answer != body {
+			t.Errorf("%s: got %d bytes that differ from the %d written", name, len(answer), len(body))
 		}
 		checkEncryption(t, name+" GET", k, h)
 		notInPlain(t, store, name, body, k.write != nil)
 		for _, r := range [][2]int{{0, 0}, {big - 1, big}, {big, big}, {big - sse.Chunk, big + sse.Chunk}, {2*big - 5, len(body) - 1}, {100, len(body) - 100}} {
 			status, _, answer := ask(t, "GET", url+"/"+name, "", append(k.read, "Range", fmt.Sprintf("bytes=%d-%d", r[0], r[1]))...)
-			if status != 206 || answer != body[r[0]:r[1]+1] {
-				t.Errorf("%s: bytes %v: %d, %d bytes", name, r, status, len(answer))
+			if status != 206 {
+				t.Errorf("%s: bytes %v: status = %v, want 206", name, r, status)
+			}
+			if answer != body[r[0]:r[1]+1] {
+				t.Errorf("%s: bytes %v: got %d bytes that differ from the %d wanted", name, r, len(answer), r[1]+1-r[0])
 			}
 		}
-		if status, _, answer := ask(t, "GET", url+"/"+name+"?partNumber=2", "", k.read...); status != 206 || answer != body[big:2*big] {
-			t.Errorf("%s: part 2: %d, %d bytes", name, status, len(answer))
+		if status, _, answer := ask(t, "GET", url+"/"+name+"?partNumber=2", "", k.read...); status != 206 {
+			t.Errorf("%s: part 2: status = %v, want 206", name, status)
+		} else if answer != body[big:2*big] {
+			t.Errorf("%s: part 2: got %d bytes that differ from the %d wanted", name, len(answer), big)
 		}
 		for _, to := range kinds() { // copies of the whole multipart object
 			header := append([]string{"x-amz-copy-source", "bucket/" + name}, append(to.write, k.source...)...)
 			if status, _, answer := ask(t, "PUT", url+"/copy", "", header...); status != 200 {
 				t.Errorf("%s to %s: %d %s", name, to.name, status, answer)
 			}
-			if status, _, answer := ask(t, "GET", url+"/copy", "", append(to.read, "Range", fmt.Sprintf("bytes=%d-%d", big-3, 2*big+3))...); status != 206 || answer != body[big-3:2*big+4] {
-				t.Errorf("%s to %s: %d, %d bytes", name, to.name, status, len(answer))
+			if status, _, answer := ask(t, "GET", url+"/copy", "", append(to.read, "Range", fmt.Sprintf("bytes=%d-%d", big-3, 2*big+3))...); status != 206 {
+				t.Errorf("%s to %s: status = %v, want 206", name, to.name, status)
+			} else if answer != body[big-3:2*big+4] {
+				t.Errorf("%s to %s: got %d bytes that differ from the %d wanted", name, to.name, len(answer), big+7)
 			}
 		}
 	}
@@ -533,8 +572,10 @@ func TestEncryptedPartErrors(t *testing.T) {
 	}
 	at := url + "/k?partNumber=1&uploadId=" + startUpload(t, url+"/k", plain)
 	header := append([]string{"x-amz-copy-source", "bucket/source"}, customer("d", "copy-source-")...)
-	if status, _, body := ask(t, "PUT", at, "", header...); status != 403 || !strings.Contains(body, "AccessDenied") {
-		t.Errorf("copy with another source key: %d %s", status, body)
+	if status, _, body := ask(t, "PUT", at, "", header...); status != 403 {
+		t.Errorf("copy with another source key: status = %v, want 403: %s", status, body)
+	} else if !strings.Contains(body, "AccessDenied") {
+		t.Errorf("copy with another source key: body = %q, want it to contain AccessDenied", body)
 	}
 }
 
@@ -616,8 +657,11 @@ func TestKMS(t *testing.T) {
 	case h.Get(sseName) != "aws:kms":
 		t.Errorf("upload: encryption = %q, want %q", h.Get(sseName), "aws:kms")
 	}
-	if status != 200 || h.Get(sseName) != "aws:kms" {
-		t.Errorf("part: %d %v", status, h)
+	if status != 200 {
+		t.Errorf("part: status = %v, want 200", status)
+	}
+	if h.Get(sseName) != "aws:kms" {
+		t.Errorf("part: encryption = %q, want aws:kms", h.Get(sseName))
 	}
 }
 
@@ -646,17 +690,23 @@ func TestKeyRotation(t *testing.T) {
 	if status, _, body := ask(t, "PUT", old+"/k", "content", sseName, "AES256"); status != 200 {
 		t.Fatalf("%d %s", status, body)
 	}
-	if status, _, body := ask(t, "GET", both+"/k", ""); status != 200 || body != "content" {
-		t.Errorf("with both keys: %d %s", status, body)
+	if status, _, body := ask(t, "GET", both+"/k", ""); status != 200 {
+		t.Errorf("with both keys: status = %v, want 200: %s", status, body)
+	} else if body != "content" {
+		t.Errorf("with both keys: body = %q, want %q", body, "content")
 	}
-	if status, _, body := ask(t, "GET", fresh+"/k", ""); status != 500 || !strings.Contains(body, "<Code>InternalError</Code>") {
-		t.Errorf("without the old key: %d %s", status, body)
+	if status, _, body := ask(t, "GET", fresh+"/k", ""); status != 500 {
+		t.Errorf("without the old key: status = %v, want 500: %s", status, body)
+	} else if !strings.Contains(body, "<Code>InternalError</Code>") {
+		t.Errorf("without the old key: body = %q, want it to contain <Code>InternalError</Code>", body)
 	}
 	if status, _, body := ask(t, "PUT", both+"/k", "", "x-amz-copy-source", "bucket/k", sseName, "AES256"); status != 200 {
 		t.Errorf("copy in place: %d %s", status, body)
 	}
-	if status, _, body := ask(t, "GET", fresh+"/k", ""); status != 200 || body != "content" {
-		t.Errorf("wrapped anew: %d %s", status, body)
+	if status, _, body := ask(t, "GET", fresh+"/k", ""); status != 200 {
+		t.Errorf("wrapped anew: status = %v, want 200: %s", status, body)
+	} else if body != "content" {
+		t.Errorf("wrapped anew: body = %q, want %q", body, "content")
 	}
 }
 
@@ -685,8 +735,10 @@ func TestDamagedBytes(t *testing.T) {
 	sound, damaged := serveStore(t, cfg, store, zerolog.Nop()), serveStore(t, cfg, garbled{store}, zerolog.Nop())
 	ask(t, "PUT", sound+"/bucket", "")
 	ask(t, "PUT", sound+"/bucket/k", "content", sseName, "AES256")
-	if status, _, body := ask(t, "GET", damaged+"/bucket/k", ""); status != 500 || !strings.Contains(body, "<Code>InternalError</Code>") {
-		t.Errorf("%d %s", status, body)
+	if status, _, body := ask(t, "GET", damaged+"/bucket/k", ""); status != 500 {
+		t.Errorf("status = %v, want 500: %s", status, body)
+	} else if !strings.Contains(body, "<Code>InternalError</Code>") {
+		t.Errorf("body = %q, want it to contain <Code>InternalError</Code>", body)
 	}
 	if status, _, _ := ask(t, "PUT", damaged+"/bucket/copy", "", "x-amz-copy-source", "bucket/k"); status != 500 {
 		t.Errorf("copied to plain: %d", status)
@@ -706,8 +758,10 @@ func TestPostEncrypted(t *testing.T) {
 			continue
 		}
 		checkEncryption(t, k.name+" POST", k, h)
-		if status, _, body := ask(t, "GET", url+"/"+k.name, "", k.read...); status != 200 || body != "the content of a form" {
-			t.Errorf("%s: %d %s", k.name, status, body)
+		if status, _, body := ask(t, "GET", url+"/"+k.name, "", k.read...); status != 200 {
+			t.Errorf("%s: status = %v, want 200: %s", k.name, status, body)
+		} else if body != "the content of a form" {
+			t.Errorf("%s: body = %q, want %q", k.name, body, "the content of a form")
 		}
 		notInPlain(t, store, k.name, "the content of a form", k.write != nil)
 	}
@@ -747,8 +801,10 @@ func TestCopyOfAMovingSource(t *testing.T) {
 		if status != 200 {
 			t.Errorf("%d %s", status, body)
 		}
-		if status, _, body := ask(t, "GET", url+"/copy", ""); status != 200 || !bodies[body] {
-			t.Errorf("the copy: %d, %d bytes", status, len(body))
+		if status, _, body := ask(t, "GET", url+"/copy", ""); status != 200 {
+			t.Errorf("the copy: status = %v, want 200", status)
+		} else if !bodies[body] {
+			t.Errorf("the copy: got %d bytes, want one of the bodies that were written", len(body))
 		}
 	}
 	close(done)

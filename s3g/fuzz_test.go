@@ -26,8 +26,10 @@ func FuzzParseQuery(f *testing.F) {
 			return
 		}
 		again, err := request.ParseQuery(q.Encode(), request.MaxParameters)
-		if err != nil || again.Encode() != q.Encode() {
-			t.Errorf("%q: %v, then %v %v", raw, q, again, err)
+		if err != nil {
+			t.Errorf("%q: %v", raw, err)
+		} else if again.Encode() != q.Encode() {
+			t.Errorf("%q: encoded and parsed: got %v, want %v", raw, again, q)
 		}
 		_, _ = g.selector(q)
 		_ = request.CheckVersion(q.Get("versionId"))

@@ -241,13 +241,19 @@ func TestVirtualHost(t *testing.T) {
 		{"GET", "//odd//", "", "odd"},
 	} {
 		status, _, body := ask(t, step.method, url+step.path, step.body, host...)
-		if status != 200 || body != step.want {
-			t.Fatalf("%s %s: %d %s", step.method, step.path, status, body)
+		if status != 200 {
+			t.Fatalf("%s %s: status = %v, want 200: %s", step.method, step.path, status, body)
+		}
+		if body != step.want {
+			t.Fatalf("%s %s: body = %q, want %q", step.method, step.path, body, step.want)
 		}
 	}
 	_, _, body := ask(t, "GET", url+"/?delimiter=/", "", host...)
-	if !strings.Contains(body, "<Key>testfile</Key>") || !strings.Contains(body, "<Prefix>dir1/</Prefix>") {
-		t.Error(body)
+	if !strings.Contains(body, "<Key>testfile</Key>") {
+		t.Errorf("body = %q, want it to contain <Key>testfile</Key>", body)
+	}
+	if !strings.Contains(body, "<Prefix>dir1/</Prefix>") {
+		t.Errorf("body = %q, want it to contain <Prefix>dir1/</Prefix>", body)
 	}
 	if _, _, body = ask(t, "GET", url+"/bucket1/testfile", "", "Host", "localhost"); body != "x" {
 		t.Errorf("path style: %s", body)
@@ -350,8 +356,10 @@ func TestFromConf(t *testing.T) {
 		t.Fatalf("cfg.HTTPAddress = %q, want %q", cfg.HTTPAddress, "0.0.0.0:9878")
 	}
 	set("mini.s3g.drain.timeout", "5m")
-	if cfg, err := s3g.FromConf(c); err != nil || cfg.DrainTimeout != 5*time.Minute {
-		t.Errorf("slow requests get %v when the gateway stops: %v", cfg.DrainTimeout, err)
+	if cfg, err := s3g.FromConf(c); err != nil {
+		t.Error(err)
+	} else if cfg.DrainTimeout != 5*time.Minute {
+		t.Errorf("slow requests get %v when the gateway stops, want 5m", cfg.DrainTimeout)
 	}
 	set("ozone.security.enabled", "true")
 	if _, err := s3g.FromConf(c); !errors.Is(err, ozerr.AdminKeyRefused) {
@@ -455,8 +463,10 @@ func TestTrustedProxy(t *testing.T) {
 	r.Header.Set("X-Forwarded-Host", "bucket.s3.example.com")
 	r.Header.Set("X-Forwarded-For", "198.51.100.7")
 	r.Header.Set("X-Forwarded-Proto", "https")
-	if status, code, _ := answer(t, r); status != 403 || code != "SignatureDoesNotMatch" {
-		t.Errorf("another bucket's URL: %d %s", status, code)
+	if status, code, _ := answer(t, r); status != 403 {
+		t.Errorf("another bucket's URL: status = %v, want 403", status)
+	} else if code != "SignatureDoesNotMatch" {
+		t.Errorf("another bucket's URL: code = %q, want SignatureDoesNotMatch", code)
 	}
 }
 
@@ -486,8 +496,11 @@ func TestBucketDeletedWhileItIsCreatedAgain(t *testing.T) {
 			t.Fatalf("%d %s", status, body)
 		}
 	}
-	if status, _, body := ask(t, "PUT", url+"/bucket/k", "x"); status != 200 || !v.gone {
-		t.Errorf("%d %s, deleted meanwhile: %t", status, body, v.gone)
+	if status, _, body := ask(t, "PUT", url+"/bucket/k", "x"); status != 200 {
+		t.Errorf("status = %v, want 200: %s", status, body)
+	}
+	if !v.gone {
+		t.Error("nothing was deleted during the request, so the test shows nothing")
 	}
 }
 
@@ -702,8 +715,11 @@ func createUpload(t *testing.T, url string, header ...string) string {
 	status, _, body := ask(t, "POST", url+"?uploads", "", header...)
 	_, id, _ := strings.Cut(body, "<UploadId>")
 	id, _, ok := strings.Cut(id, "</UploadId>")
-	if status != 200 || !ok {
-		t.Fatalf("%d %s", status, body)
+	if status != 200 {
+		t.Fatalf("status = %v, want 200: %s", status, body)
+	}
+	if !ok {
+		t.Fatalf("body = %q, want an upload ID", body)
 	}
 	return id
 }
@@ -862,7 +878,7 @@ func TestEncryptionFromConf(t *testing.T) {
 			t.Errorf("%s: the error contains the key: %v", tc.name, err)
 		}
 		if !strings.HasPrefix(got, strings.Split(tc.want, ",")[0]) || !strings.HasSuffix(got, tc.want[strings.Index(tc.want, ",")+1:]) {
-			t.Errorf("%s: %s, want %s; %v", tc.name, got, tc.want, err)
+			t.Errorf("%s: got %s, want %s (error: %v)", tc.name, got, tc.want, err)
 		}
 		if text := fmt.Sprintf("%v %+v", cfg, cfg); strings.Contains(text, "49 50 51") {
 			t.Errorf("%s: the configuration prints keys", tc.name)
@@ -885,8 +901,11 @@ func describe(cfg s3g.Config) string {
 func expect(t testing.TB, method, url, body string, status int, code string, header ...string) (http.Header, string) {
 	t.Helper()
 	got, h, text := ask(t, method, url, body, header...)
-	if got != status || code != "" && !strings.Contains(text, "<Code>"+code+"</Code>") && method != "HEAD" {
-		t.Errorf("%s %s %v: %d %s, want %d %s", method, url[strings.LastIndex(url, "/"):], header, got, text, status, code)
+	if got != status {
+		t.Errorf("%s %s %v: status = %v, want %v: %s", method, url[strings.LastIndex(url, "/"):], header, got, status, text)
+	}
+	if code != "" && !strings.Contains(text, "<Code>"+code+"</Code>") && method != "HEAD" {
+		t.Errorf("%s %s %v: body = %q, want the code %s", method, url[strings.LastIndex(url, "/"):], header, text, code)
 	}
 	return h, text
 }

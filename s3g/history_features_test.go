@@ -144,8 +144,12 @@ func TestUndoAndKMS(t *testing.T) {
 	w.fork("s")
 	w.undo("root", "s", "k")
 	for _, path := range []string{"/bucket/.snapshot/s/k", "/bucket/copy", "/fork/k", "/bucket/k"} {
-		if status, h, body := ask(t, "GET", w.url+path, ""); body != treasure || h.Get(sseName) != "aws:kms" {
-			t.Errorf("%s: %d %v %s", path, status, h, body)
+		status, h, body := ask(t, "GET", w.url+path, "")
+		if body != treasure {
+			t.Errorf("%s: body = %q (status %v), want %q", path, body, status, treasure)
+		}
+		if h.Get(sseName) != "aws:kms" {
+			t.Errorf("%s: encryption = %q, want aws:kms", path, h.Get(sseName))
 		}
 	}
 }
@@ -183,8 +187,10 @@ func TestUndoSendsEvents(t *testing.T) {
 	for end := time.Now().Add(time.Minute); len(records) == 0 && time.Now().Before(end); {
 		records, next = listen(next)
 	}
-	if len(records) != 1 || !strings.Contains(string(records[0]), "ObjectCreated:Copy") {
-		t.Errorf("the events of the undo: %s", records)
+	if len(records) != 1 {
+		t.Errorf("the undo has the events %s, want one", records)
+	} else if !strings.Contains(string(records[0]), "ObjectCreated:Copy") {
+		t.Errorf("event of the undo = %q, want it to contain ObjectCreated:Copy", records[0])
 	}
 }
 

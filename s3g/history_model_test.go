@@ -169,8 +169,10 @@ func (m *historyModel) undoChanges(b *modelBucket) {
 	mode := pick(m, []string{"", "&exact", "&all"})
 	var page struct{ Before, After, By string }
 	answer := m.send("POST /"+b.name+"?ozone-undo="+s.name+"&prefix="+prefix+mode, "")
-	if err := json.Unmarshal([]byte(answer), &page); err != nil || strings.Contains(answer, `"Error"`) {
+	if err := json.Unmarshal([]byte(answer), &page); err != nil {
 		m.Errorf("%v: %s", err, answer)
+	} else if strings.Contains(answer, `"Error"`) {
+		m.Errorf("answer = %q, want it not to contain %q", answer, `"Error"`)
 	}
 	m.undoing = true
 	m.undoInModel(b, s, prefix, mode)

@@ -141,7 +141,7 @@ func TestLockedSnapshot(t *testing.T) {
 	for i, err := range []error{c.DeleteSnapshot(ctx, ref, "locked"), c.RenameSnapshot(ctx, ref, "locked", "other"),
 		c.LockSnapshot(ctx, ref, "locked", time.Now().Add(time.Hour))} {
 		if err == nil || !strings.Contains(err.Error(), "is locked until") {
-			t.Errorf("attempt %d: %v", i, err)
+			t.Errorf("attempt %d: error = %v, want it to contain %q", i, err, "is locked until")
 		}
 	}
 	switch done, err := c.PurgeHistory(ctx, ref, client.PurgeOptions{Snapshots: true}); {

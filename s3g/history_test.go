@@ -25,8 +25,12 @@ func (w *town) snapshot(name string) {
 // reads checks the content of an object.
 func (w *town) reads(who, path, want string, header ...string) {
 	w.Helper()
-	if status, _, got := w.do(who, "GET "+path, "", header...); status/100 != 2 || got != want {
-		w.Errorf("GET %s by %q: %d %s, want %q", path, who, status, got, want)
+	status, _, got := w.do(who, "GET "+path, "", header...)
+	if status/100 != 2 {
+		w.Errorf("GET %s by %q: status = %v, want 2xx: %s", path, who, status, got)
+	}
+	if got != want {
+		w.Errorf("GET %s by %q: content = %q, want %q", path, who, got, want)
 	}
 }
 
@@ -133,8 +137,10 @@ func TestWithoutUndoWindow(t *testing.T) {
 		t.Errorf("an undo does not say that something is missing: %s", doc)
 	}
 	w.reads("root", "/bucket/.snapshot/s/kept", "kept")
-	if status, _, doc := w.do("root", "DELETE /bucket", ""); status != 409 || !strings.Contains(doc, "has snapshots") {
-		t.Errorf("deleting a bucket with a snapshot: %d %s", status, doc)
+	if status, _, doc := w.do("root", "DELETE /bucket", ""); status != 409 {
+		t.Errorf("deleting a bucket with a snapshot: status = %v, want 409: %s", status, doc)
+	} else if !strings.Contains(doc, "has snapshots") {
+		t.Errorf("deleting a bucket with a snapshot: doc = %q, want it to contain %q", doc, "has snapshots")
 	}
 }
 

@@ -212,8 +212,10 @@ func TestQueryCredentials(t *testing.T) {
 	}
 	alice.Service = "sts"
 	alice.Header(r, conformance.SHA256("Action=GetCallerIdentity"))
-	if status, code, body := w.send(t, r); status != 403 && status != 400 || code != "SignatureDoesNotMatch" {
-		t.Errorf("another body: %d %s", status, body)
+	if status, code, body := w.send(t, r); status != 403 && status != 400 {
+		t.Errorf("another body: status = %v, want 403 or 400: %s", status, body)
+	} else if code != "SignatureDoesNotMatch" {
+		t.Errorf("another body: code = %q, want SignatureDoesNotMatch", code)
 	}
 }
 
@@ -259,8 +261,10 @@ func TestOwnAccessKeys(t *testing.T) {
 	admin, alice := w.administrator(t), conformance.Signer{AccessKey: "alice", Secret: w.alice}
 	denied := func(s conformance.Signer, form ...string) {
 		t.Helper()
-		if status, code, body := w.query(t, s, "iam", form...); status != 403 || code != "AccessDenied" {
-			t.Errorf("%v: %d %s", form, status, body)
+		if status, code, body := w.query(t, s, "iam", form...); status != 403 {
+			t.Errorf("%v: status = %v, want 403: %s", form, status, body)
+		} else if code != "AccessDenied" {
+			t.Errorf("%v: code = %q, want AccessDenied", form, code)
 		}
 	}
 	ok := func(s conformance.Signer, form ...string) string {
@@ -529,8 +533,10 @@ func TestExplain(t *testing.T) {
 		{"eve", "s3:CreateBucket", "new", "false no policy allows it"},
 	} {
 		d, err := access.Explain(t.Context(), standalone.ClientOf(w.cluster), tc.user, tc.action, tc.resource)
-		if got := fmt.Sprint(d.Allowed, " ", d.Reason); err != nil || got != tc.want {
-			t.Errorf("%s by %q: %q, %v, want %q", tc.action, tc.user, got, err, tc.want)
+		if got := fmt.Sprint(d.Allowed, " ", d.Reason); err != nil {
+			t.Errorf("%s by %q: %v", tc.action, tc.user, err)
+		} else if got != tc.want {
+			t.Errorf("%s by %q: got %v, want %v", tc.action, tc.user, got, tc.want)
 		}
 	}
 }
@@ -628,8 +634,12 @@ func TestRootUserKeepsItsName(t *testing.T) {
 		}
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		conformance.Signer{AccessKey: helper, Secret: w.signers[helper].secret, Service: "iam"}.Header(r, conformance.SHA256(form+"&Version=2010-05-08"))
-		if status, code, body := answer(t, r); status/100 != 4 || code == "AccessDenied" {
-			t.Errorf("%s: %d %s", form, status, body)
+		status, code, body := answer(t, r)
+		if status/100 != 4 {
+			t.Errorf("%s: status = %v, want 4xx: %s", form, status, body)
+		}
+		if code == "AccessDenied" {
+			t.Errorf("%s: code = %q, want other than AccessDenied", form, code)
 		}
 	}
 }
@@ -674,8 +684,10 @@ func TestFederatedSessionsAssumeNoRole(t *testing.T) {
 	}
 	arn := "arn:aws:iam::" + identity.AccountID + ":role/open"
 	w.credentials(t, admin, "sts", "AssumeRole", "RoleArn", arn, "RoleSessionName", "user")
-	if status, code, body := w.query(t, guest, "sts", "AssumeRole", "RoleArn", arn, "RoleSessionName", "guest"); status != 403 || code != "AccessDenied" {
-		t.Errorf("%d %s", status, body)
+	if status, code, body := w.query(t, guest, "sts", "AssumeRole", "RoleArn", arn, "RoleSessionName", "guest"); status != 403 {
+		t.Errorf("status = %v, want 403: %s", status, body)
+	} else if code != "AccessDenied" {
+		t.Errorf("code = %q, want AccessDenied", code)
 	}
 }
 

@@ -38,7 +38,9 @@ func TestInterruptedDownloadIsAWarning(t *testing.T) {
 		defer resp.Body.Close()
 		_, err = io.ReadAll(resp.Body)
 	}
-	if err == nil || !strings.Contains(log.String(), "the datanodes have gone") {
-		t.Errorf("the client's error is %v, and the log has %q", err, log.String())
+	if err == nil {
+		t.Error("the client got no error, want one")
+	} else if !strings.Contains(log.String(), "the datanodes have gone") {
+		t.Errorf("log = %q, want it to contain %q", log.String(), "the datanodes have gone")
 	}
 }

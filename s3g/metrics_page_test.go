@@ -45,8 +45,12 @@ func TestMetricsPage(t *testing.T) {
 	}
 	good := token(admin)
 	for _, path := range []string{"/minio/v2/metrics/cluster", "/minio/v2/metrics/node", "/minio/prometheus/metrics", "/minio/metrics/v3", "/minio/metrics/v3/api/requests"} {
-		if status, body := get(path, good); status != 200 || !strings.Contains(body, "ozone_s3g_requests_total") {
-			t.Errorf("%s: %d %.200s", path, status, body)
+		status, body := get(path, good)
+		if status != 200 {
+			t.Errorf("%s: status = %v, want 200: %.200s", path, status, body)
+		}
+		if !strings.Contains(body, "ozone_s3g_requests_total") {
+			t.Errorf("%s: body = %.200q, want it to contain ozone_s3g_requests_total", path, body)
 		}
 	}
 	for name, token := range map[string]string{
@@ -56,8 +60,12 @@ func TestMetricsPage(t *testing.T) {
 		"another issuer":    scrapeToken(t, admin, jwt.SigningMethodHS512, "other", time.Hour),
 		"another algorithm": scrapeToken(t, admin, jwt.SigningMethodHS256, "prometheus", time.Hour),
 	} {
-		if status, body := get("/minio/v2/metrics/cluster", token); status != 403 || !strings.Contains(body, `"Code":"AccessDenied"`) {
-			t.Errorf("%s: %d %.200s", name, status, body)
+		status, body := get("/minio/v2/metrics/cluster", token)
+		if status != 403 {
+			t.Errorf("%s: status = %v, want 403: %.200s", name, status, body)
+		}
+		if !strings.Contains(body, `"Code":"AccessDenied"`) {
+			t.Errorf("%s: body = %q, want it to contain %q", name, body, `"Code":"AccessDenied"`)
 		}
 	}
 	if status, body := get("/minio/v2/other", good); status == 200 {

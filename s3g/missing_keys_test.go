@@ -238,7 +238,9 @@ func TestBackupGetsKeysFromAPipe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if cfg, err := s3g.FromConf(settings); err != nil || !bytes.Equal(cfg.ClusterKeysText, keys) {
-		t.Errorf("the backup would get the keys %q: %v", cfg.ClusterKeysText, err)
+	if cfg, err := s3g.FromConf(settings); err != nil {
+		t.Error(err)
+	} else if !bytes.Equal(cfg.ClusterKeysText, keys) {
+		t.Errorf("the backup would get the keys %q, want %q", cfg.ClusterKeysText, keys)
 	}
 }

@@ -37,8 +37,12 @@ func TestGetObjectAttributes(t *testing.T) {
 		{do: "GET /bucket/k?attributes", header: []string{"X-Amz-Object-Attributes", "Checksum"}, status: 200,
 			has: []string{ns + "<Checksum><ChecksumCRC32>NSRBwg==</ChecksumCRC32><ChecksumType>FULL_OBJECT</ChecksumType></Checksum></GetObjectAttributesResponse>"}},
 	})
-	if _, h, _ := ask(t, "GET", url+"/bucket/k?attributes", "", "X-Amz-Object-Attributes", "ETag"); h.Get("Last-Modified") == "" || h.Get("X-Amz-Version-Id") != "" {
-		t.Error(h)
+	_, h, _ := ask(t, "GET", url+"/bucket/k?attributes", "", "X-Amz-Object-Attributes", "ETag")
+	if h.Get("Last-Modified") == "" {
+		t.Errorf("Last-Modified = %q, want one", h.Get("Last-Modified"))
+	}
+	if h.Get("X-Amz-Version-Id") != "" {
+		t.Errorf("X-Amz-Version-Id = %q, want none", h.Get("X-Amz-Version-Id"))
 	}
 }
 
@@ -132,8 +136,11 @@ func TestCopyChecksum(t *testing.T) {
 		{"empty", "CRC32", "<ChecksumCRC32>AAAAAA==</ChecksumCRC32>"},
 	} {
 		_, body := expect(t, "PUT", url+"/bucket/copy", "", 200, "", "x-amz-copy-source", "bucket/"+tc.source, "x-amz-checksum-algorithm", tc.algorithm)
-		if !strings.Contains(body, tc.want) || strings.Count(body, "<Checksum") > 2 {
-			t.Errorf("%s as %q: %s, want %s", tc.source, tc.algorithm, body, tc.want)
+		if !strings.Contains(body, tc.want) {
+			t.Errorf("%s as %q: body = %q, want it to contain %q", tc.source, tc.algorithm, body, tc.want)
+		}
+		if strings.Count(body, "<Checksum") > 2 {
+			t.Errorf("%s as %q: body = %q, want at most 2 checksum elements", tc.source, tc.algorithm, body)
 		}
 		h, _ := expect(t, "HEAD", url+"/bucket/copy", "", 200, "", "x-amz-checksum-mode", "ENABLED")
 		if got := h.Get("x-amz-checksum-crc32"); (got != "") != strings.Contains(tc.want, "CRC32") {
@@ -166,8 +173,11 @@ func created(t testing.TB, url string, header ...string) string {
 	var doc struct {
 		UploadID string `xml:"UploadId"`
 	}
-	if err := xml.Unmarshal([]byte(body), &doc); err != nil || doc.UploadID == "" {
+	if err := xml.Unmarshal([]byte(body), &doc); err != nil {
 		t.Fatalf("%v: %s", err, body)
+	}
+	if doc.UploadID == "" {
+		t.Fatalf("body = %q, want an upload ID", body)
 	}
 	return doc.UploadID
 }
@@ -179,8 +189,11 @@ func TestDefaultChecksum(t *testing.T) {
 	const crc64, kind = "X-Amz-Checksum-Crc64nvme", "X-Amz-Checksum-Type"
 	check := func(what string, h http.Header, want string) {
 		t.Helper()
-		if h.Get(crc64) != want || want != "" && h.Get(kind) != "FULL_OBJECT" {
-			t.Errorf("%s: %v, want %q", what, h, want)
+		if h.Get(crc64) != want {
+			t.Errorf("%s: checksum = %q, want %q", what, h.Get(crc64), want)
+		}
+		if want != "" && h.Get(kind) != "FULL_OBJECT" {
+			t.Errorf("%s: checksum type = %q, want FULL_OBJECT", what, h.Get(kind))
 		}
 	}
 	h, _ := expect(t, "PUT", url+"/bucket/k", "123456789", 200, "")

@@ -113,11 +113,19 @@ func TestPostObject(t *testing.T) {
 	} {
 		ask(t, "DELETE", url+"/bucket/k", "")
 		status, h, body := postForm(t, url+"/bucket", "content", tc.fields...)
-		if status != tc.status || !strings.Contains(body, tc.want) {
-			t.Errorf("%s: %d %s, want %d %s", tc.name, status, body, tc.status, tc.want)
+		if status != tc.status {
+			t.Errorf("%s: status = %v, want %v: %s", tc.name, status, tc.status, body)
 		}
-		if status < 300 && (h.Get("Etag") != `"9a0364b9e99bb480dd25e1f0284c8555"` || !strings.HasPrefix(h.Get("Location"), url+"/bucket/")) {
-			t.Errorf("%s: %v", tc.name, h)
+		if !strings.Contains(body, tc.want) {
+			t.Errorf("%s: body = %q, want it to contain %q", tc.name, body, tc.want)
+		}
+		if status < 300 {
+			if h.Get("Etag") != `"9a0364b9e99bb480dd25e1f0284c8555"` {
+				t.Errorf("%s: ETag = %q, want %q", tc.name, h.Get("Etag"), `"9a0364b9e99bb480dd25e1f0284c8555"`)
+			}
+			if !strings.HasPrefix(h.Get("Location"), url+"/bucket/") {
+				t.Errorf("%s: Location = %q, want it to start with %q", tc.name, h.Get("Location"), url+"/bucket/")
+			}
 		}
 		if got, _, _ := ask(t, "GET", url+"/bucket/k", ""); status >= 300 && got != 404 {
 			t.Errorf("%s: refused, and stored", tc.name)
@@ -128,8 +136,10 @@ func TestPostObject(t *testing.T) {
 			t.Errorf("%s: %d %s", path, status, body)
 		}
 	}
-	if status, _, body := ask(t, "POST", url+"/bucket", "x"); status != 412 || !strings.Contains(body, "multipart/form-data") {
-		t.Errorf("no form: %d %s", status, body)
+	if status, _, body := ask(t, "POST", url+"/bucket", "x"); status != 412 {
+		t.Errorf("no form: status = %v, want 412: %s", status, body)
+	} else if !strings.Contains(body, "multipart/form-data") {
+		t.Errorf("no form: body = %q, want it to contain multipart/form-data", body)
 	}
 }
 
@@ -210,8 +220,11 @@ func TestPostLargeAndTorn(t *testing.T) {
 	}
 	torn := "--xyz\r\nContent-Disposition: form-data; name=key\r\n\r\ntorn\r\n--xyz\r\nContent-Disposition: form-data; name=file\r\n\r\nhalf"
 	status, _, body := ask(t, "POST", url+"/bucket", torn, "Content-Type", "multipart/form-data; boundary=xyz")
-	if status != 400 || !strings.Contains(body, "IncompleteBody") {
-		t.Errorf("%d %s", status, body)
+	if status != 400 {
+		t.Errorf("status = %v, want 400: %s", status, body)
+	}
+	if !strings.Contains(body, "IncompleteBody") {
+		t.Errorf("body = %q, want it to contain IncompleteBody", body)
 	}
 	if status, _, _ := ask(t, "GET", url+"/bucket/torn", ""); status != 404 {
 		t.Errorf("stored: %d", status)
@@ -275,8 +288,11 @@ func TestPostSecure(t *testing.T) {
 		{"anonymous", nil, 403, "<Code>AccessDenied</Code>"},
 	} {
 		status, _, body := postForm(t, url+"/bucket", "content", append([]string{"key", "k"}, tc.fields...)...)
-		if status != tc.status || !strings.Contains(body, tc.want) {
-			t.Errorf("%s: %d %s, want %d %s", tc.name, status, body, tc.status, tc.want)
+		if status != tc.status {
+			t.Errorf("%s: status = %v, want %v: %s", tc.name, status, tc.status, body)
+		}
+		if !strings.Contains(body, tc.want) {
+			t.Errorf("%s: body = %q, want it to contain %q", tc.name, body, tc.want)
 		}
 		if strings.Contains(body, secret) {
 			t.Errorf("%s: the response contains the secret", tc.name)
@@ -287,8 +303,12 @@ func TestPostSecure(t *testing.T) {
 func TestPostWithoutV2(t *testing.T) {
 	_, url, secret := serveSecure(t, func(c *s3g.Config) { c.SigV2 = false })
 	form := append([]string{"key", "k"}, signV2(signedForm(map[string]string{"key": "k"}), "alice", secret)...)
-	if status, _, body := postForm(t, url+"/bucket", "x", form...); status != 400 || !strings.Contains(body, "AWS4-HMAC-SHA256") {
-		t.Errorf("%d %s", status, body)
+	status, _, body := postForm(t, url+"/bucket", "x", form...)
+	if status != 400 {
+		t.Errorf("status = %v, want 400: %s", status, body)
+	}
+	if !strings.Contains(body, "AWS4-HMAC-SHA256") {
+		t.Errorf("body = %q, want it to contain AWS4-HMAC-SHA256", body)
 	}
 }
 

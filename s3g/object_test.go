@@ -75,8 +75,11 @@ func TestDeleteConditions(t *testing.T) {
 	} {
 		body := "<Delete><Object><Key>k</Key>" + doc + "</Object></Delete>"
 		_, text := expect(t, "POST", url+"/bucket?delete", body, 200, "", "Content-MD5", contentMD5(body))
-		if (want == "") != strings.Contains(text, "<Deleted>") || want != "" && !strings.Contains(text, "<Code>"+want+"</Code>") {
-			t.Errorf("%s: %s, want %s", doc, text, want)
+		if (want == "") != strings.Contains(text, "<Deleted>") {
+			t.Errorf("%s: deleted = %t, want %t: %s", doc, want != "", want == "", text)
+		}
+		if want != "" && !strings.Contains(text, "<Code>"+want+"</Code>") {
+			t.Errorf("%s: text = %q, want the code %s", doc, text, want)
 		}
 		put()
 	}
@@ -197,8 +200,11 @@ func TestEachEntryOfADeletionHasItsOwnResult(t *testing.T) {
 	_, result := expect(t, "POST", bucket+"?delete", doc, 200, "", "Content-MD5", digestOf(doc))
 	for i, e := range entries {
 		status, _, _ := ask(t, "HEAD", fmt.Sprint(bucket, "/", i), "")
-		if between(result, fmt.Sprintf("<Key>%d</Key><Code>", i), "<") != e.code || (status == 404) != (e.code == "") {
-			t.Errorf("key %d with %s: %d after %s", i, e.condition, status, result)
+		if got := between(result, fmt.Sprintf("<Key>%d</Key><Code>", i), "<"); got != e.code {
+			t.Errorf("key %d with %s: code = %q, want %q", i, e.condition, got, e.code)
+		}
+		if (status == 404) != (e.code == "") {
+			t.Errorf("key %d with %s: HEAD has the status %v, want 404 only if the key was deleted: %s", i, e.condition, status, result)
 		}
 	}
 }

@@ -145,8 +145,11 @@ func TestUploadVersions(t *testing.T) {
 	id := createUpload(t, url+"/bucket/mp")
 	part := url + "/bucket/mp?partNumber=1&uploadId=" + id
 	status, h, body := ask(t, "PUT", part, "", "X-Amz-Copy-Source", "bucket/k")
-	if status != 200 || h.Get("X-Amz-Copy-Source-Version-Id") == "" {
-		t.Fatalf("%d %v %s", status, h, body)
+	if status != 200 {
+		t.Fatalf("status = %v, want 200: %s", status, body)
+	}
+	if h.Get("X-Amz-Copy-Source-Version-Id") == "" {
+		t.Fatalf("X-Amz-Copy-Source-Version-Id = %q, want one", h.Get("X-Amz-Copy-Source-Version-Id"))
 	}
 	_, etag, _ := strings.Cut(body, "<ETag>")
 	etag, _, _ = strings.Cut(etag, "</ETag>")

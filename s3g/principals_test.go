@@ -57,8 +57,12 @@ func TestNamesOfOtherPrincipals(t *testing.T) {
 	w := newWorld(t)
 	admin := w.administrator(t)
 	for _, name := range []string{identity.AccountID, identity.CanonicalID("alice")} {
-		if status, code, body := w.query(t, admin, "iam", "CreateUser", "UserName", name); status != 400 || code != "ValidationError" {
-			t.Errorf("a user with the name %s: %d %s", name, status, body)
+		status, code, body := w.query(t, admin, "iam", "CreateUser", "UserName", name)
+		if status != 400 {
+			t.Errorf("a user with the name %s: status = %v, want 400: %s", name, status, body)
+		}
+		if code != "ValidationError" {
+			t.Errorf("a user with the name %s: code = %q, want ValidationError", name, code)
 		}
 		if _, err := standalone.ClientOf(w.cluster).NewSecret(t.Context(), name); err == nil {
 			t.Errorf("ozone s3 getsecret creates a user with the name %s", name)
@@ -346,7 +350,9 @@ func TestNamesAreExact(t *testing.T) {
 	for _, op := range []string{"GET /bucket", "GET /bucket/k", "PUT /bucket/k", "DELETE /bucket/k", "DELETE /bucket", "GET /bucket?acl"} {
 		w.denied("Alice", op, "")
 	}
-	if list := w.ok("Alice", "GET /", ""); strings.Contains(list, "<Bucket>") || !strings.Contains(list, identity.CanonicalID("Alice")) {
-		t.Error(list)
+	if list := w.ok("Alice", "GET /", ""); strings.Contains(list, "<Bucket>") {
+		t.Errorf("list = %q, want it not to contain <Bucket>", list)
+	} else if !strings.Contains(list, identity.CanonicalID("Alice")) {
+		t.Errorf("list = %q, want it to contain %q", list, identity.CanonicalID("Alice"))
 	}
 }

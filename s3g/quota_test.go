@@ -18,8 +18,12 @@ func TestQuotaExceeded(t *testing.T) {
 	url := serveStore(t, s3g.DefaultConfig(), store, zerolog.Nop())
 	want := func(method, path, body string, status int, code string) {
 		t.Helper()
-		if got, gotCode, doc := answer(t, signer{}.request(t, method, url+path, body, nil)); got != status || gotCode != code {
-			t.Errorf("%s %s: %d %s", method, path, got, doc)
+		got, gotCode, doc := answer(t, signer{}.request(t, method, url+path, body, nil))
+		if got != status {
+			t.Errorf("%s %s: status = %v, want %v: %s", method, path, got, status, doc)
+		}
+		if gotCode != code {
+			t.Errorf("%s %s: code = %q, want %q", method, path, gotCode, code)
 		}
 	}
 	want("PUT", "/bucket", "", 200, "")

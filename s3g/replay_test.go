@@ -45,8 +45,11 @@ type player struct {
 // temporary credentials.
 func TestRecordedClients(t *testing.T) {
 	files, err := filepath.Glob("testdata/replay/*.jsonl")
-	if err != nil || len(files) != 2 {
-		t.Fatal(files, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(files) != 2 {
+		t.Fatalf("got the files %v, want 2", files)
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".jsonl"), func(t *testing.T) {
@@ -106,8 +109,13 @@ func (p *player) play(n int, e *exchange) bool {
 		p.Fatal(err)
 	}
 	answer := string(raw)
-	if want, got := changing.ReplaceAllString(e.Answer, "*"), changing.ReplaceAllString(answer, "*"); resp.StatusCode != e.Status || got != want {
-		p.Errorf("line %d: %s %s\n%d %s\nwant\n%d %s", n, e.Request, body, resp.StatusCode, got, e.Status, want)
+	want, got := changing.ReplaceAllString(e.Answer, "*"), changing.ReplaceAllString(answer, "*")
+	if resp.StatusCode != e.Status {
+		p.Errorf("line %d: %s %s: status = %v, want %v: %s", n, e.Request, body, resp.StatusCode, e.Status, got)
+		return false
+	}
+	if got != want {
+		p.Errorf("line %d: %s %s: got\n%s\nwant\n%s", n, e.Request, body, got, want)
 		return false
 	}
 	before, after := changing.FindAllString(e.Answer, -1), changing.FindAllString(answer, -1)

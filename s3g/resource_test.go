@@ -103,8 +103,11 @@ func TestReadsForDeniedDeletions(t *testing.T) {
 	doc := "<Delete>" + strings.Repeat("<Object><Key>k</Key><ETag>e</ETag></Object>", 3) + "</Delete>"
 	for bucket, want := range map[string]int{"bucket": 200, "missing": 404} {
 		store.reads = nil
-		if status, _, body := w.do("", "POST /"+bucket+"?delete", doc, "Content-MD5", contentMD5(doc)); status != want || len(store.reads) != 1 {
-			t.Errorf("%s: %d %s after reading %q", bucket, status, body, store.reads)
+		if status, _, body := w.do("", "POST /"+bucket+"?delete", doc, "Content-MD5", contentMD5(doc)); status != want {
+			t.Errorf("%s: status = %v, want %v: %s", bucket, status, want, body)
+		}
+		if len(store.reads) != 1 {
+			t.Errorf("%s: got the reads %v, want 1", bucket, store.reads)
 		}
 	}
 }

@@ -59,11 +59,14 @@ func TestInterruptedRewrapIsResumedAndReportsItsProgress(t *testing.T) {
 	s.check(err)
 	rest, _, err := c.Rewrap(t.Context(), uses, func(seen uint64) { shown = seen })
 	s.check(err)
-	if done+rest != objects || shown != objects {
-		t.Errorf("%d and %d data keys were rewrapped, and the progress ends at %d", done, rest, shown)
+	if done+rest != objects {
+		t.Errorf("%v and %v data keys were rewrapped, want %v in all", done, rest, objects)
+	}
+	if shown != objects {
+		t.Errorf("final progress = %v, want %v", shown, objects)
 	}
 	s.restart("new:B")
-	if s.seen(paths) != before {
-		t.Error("the objects have changed without the old key")
+	if got := s.seen(paths); got != before {
+		t.Errorf("without the old key: objects = %v, want %v", got, before)
 	}
 }

@@ -139,8 +139,10 @@ func TestRewrapFailsWhileAnOldKeyIsNeeded(t *testing.T) {
 	s.must("PUT", "/bucket/b", "b", sseName, "AES256")
 	s.restart("new:C", "old:B")
 	s.awaitNote(`Key old \S+ \S+ is needed by 1 object`)
-	if n, err := s.rewrap(); n != 1 || !strings.Contains(fmt.Sprint(err), `key "lost"`) {
-		t.Errorf("with a lost key: %d rewrapped, %v", n, err)
+	if n, err := s.rewrap(); n != 1 {
+		t.Errorf("with a lost key: keys rewrapped = %v, want 1", n)
+	} else if !strings.Contains(fmt.Sprint(err), `key "lost"`) {
+		t.Errorf("with a lost key: error = %v, want it to contain %q", err, `key "lost"`)
 	}
 	gatewayWithKeys(t, s.Cluster, encryption.MasterKeys{})
 	testenv.EventuallyWithin(t, time.Minute, "a gateway without the key prevents a rewrap", func() (any, bool) {

@@ -100,8 +100,11 @@ func TestRoutesLead(t *testing.T) {
 			g.ServeHTTP(w, r)
 			switch {
 			case row.handle == nil:
-				if w.Code != 501 || row.method != "HEAD" && !strings.Contains(w.Body.String(), row.op) {
-					t.Errorf("%s %s: %d %s, want 501 for %s", row.method, path+query, w.Code, w.Body, row.op)
+				if w.Code != 501 {
+					t.Errorf("%s %s: status = %v, want 501: %s", row.method, path+query, w.Code, w.Body)
+				}
+				if row.method != "HEAD" && !strings.Contains(w.Body.String(), row.op) {
+					t.Errorf("%s %s: body = %q, want it to contain %q", row.method, path+query, w.Body.String(), row.op)
 				}
 			case w.Body.String() != row.op:
 				t.Errorf("%s %s went to %s, want %s", row.method, path+query, w.Body, row.op)
@@ -279,7 +282,9 @@ func TestTooManyParameters(t *testing.T) {
 	if _, err := request.ParseQuery(many, request.MaxParameters); !errors.Is(err, s3err.InvalidRequest) {
 		t.Errorf("%v", err)
 	}
-	if q, err := request.ParseQuery(strings.Repeat("a&", request.MaxParameters-1)+"b=c", request.MaxParameters); err != nil || q.Get("b") != "c" {
-		t.Errorf("%v", err)
+	if q, err := request.ParseQuery(strings.Repeat("a&", request.MaxParameters-1)+"b=c", request.MaxParameters); err != nil {
+		t.Error(err)
+	} else if q.Get("b") != "c" {
+		t.Errorf("b = %q, want %q", q.Get("b"), "c")
 	}
 }

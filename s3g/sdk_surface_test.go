@@ -205,8 +205,11 @@ func TestAllThatAWSsSDKSends(t *testing.T) {
 			checkElement(t, op, path)
 		}
 	}
-	if operations < 100 || elements < 200 {
-		t.Errorf("found only %d operations and %d elements: has the form of the SDK changed?", operations, elements)
+	if operations < 100 {
+		t.Errorf("found %v operations, want at least 100: has the form of the SDK changed?", operations)
+	}
+	if elements < 200 {
+		t.Errorf("found %v elements, want at least 200: has the form of the SDK changed?", elements)
 	}
 }
 

@@ -305,8 +305,10 @@ func TestWebsitesAreAnonymous(t *testing.T) {
 		status, _, body := w.send(t, r)
 		return status, body
 	}
-	if status, body := page("GET", true); status != 404 || !strings.Contains(body, "NoSuchWebsiteConfiguration") {
-		t.Errorf("without a website: %d %s", status, body)
+	if status, body := page("GET", true); status != 404 {
+		t.Errorf("without a website: status = %v, want 404: %s", status, body)
+	} else if !strings.Contains(body, "NoSuchWebsiteConfiguration") {
+		t.Errorf("without a website: body = %q, want it to contain NoSuchWebsiteConfiguration", body)
 	}
 	w.must(t, "PUT", "/alices?website", "<WebsiteConfiguration><IndexDocument><Suffix>key</Suffix></IndexDocument><ErrorDocument><Key>key</Key></ErrorDocument></WebsiteConfiguration>")
 	for _, signed := range []bool{true, false} {

@@ -142,13 +142,18 @@ func TestSlowArchiveEndsWithItsPermission(t *testing.T) {
 	w.ok("root", "PUT /office/large", strings.Repeat("x", 24<<20)) // more than the buffers of a connection hold
 	w.ok("root", "PUT /office/late", "a secret")
 	resp, err := http.DefaultClient.Do(w.signers[clerk].request(w, "POST", w.url+"/office?ozone-zip", "prefix=", nil))
-	if err != nil || resp.StatusCode != 200 {
-		t.Fatal(resp, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if resp.StatusCode != 200 {
+		t.Fatalf("status = %v, want 200", resp.StatusCode)
 	}
 	defer resp.Body.Close()
 	w.dismiss(clerk)
-	if content, err := io.ReadAll(resp.Body); err == nil || strings.Contains(string(content), "a secret") {
-		t.Errorf("after the dismissal, the archive has gone on to %d bytes: %v", len(content), err)
+	if content, err := io.ReadAll(resp.Body); err == nil {
+		t.Errorf("after the dismissal: the archive has gone on to %d bytes, want an error", len(content))
+	} else if strings.Contains(string(content), "a secret") {
+		t.Error("after the dismissal: the archive contains the secret")
 	}
 }
 

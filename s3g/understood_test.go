@@ -94,8 +94,11 @@ func TestHeadersAreSpeltAsOnAWS(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, line := range tc[1:] {
-			if !strings.Contains(raw.String(), "\r\n"+line) || strings.Contains(raw.String(), "\r\nX-Amz-") {
-				t.Errorf("%s: want %q and only x-amz- in\n%s", tc[0], line, &raw)
+			if !strings.Contains(raw.String(), "\r\n"+line) {
+				t.Errorf("%s: want %q in\n%s", tc[0], line, &raw)
+			}
+			if strings.Contains(raw.String(), "\r\nX-Amz-") {
+				t.Errorf("%s: want x-amz- only in lower case in\n%s", tc[0], &raw)
 			}
 		}
 	}

@@ -11,9 +11,12 @@ func TestVeeam(t *testing.T) {
 	const folder = "/bucket/.system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/"
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
-	if doc := w.ok("alice", "GET "+folder+"system.xml", ""); !strings.Contains(doc, "<ProtocolVersion>&quot;1.0&quot;</ProtocolVersion>") ||
-		!strings.Contains(doc, "<CapacityInfo>true</CapacityInfo>") {
-		t.Error(doc)
+	doc := w.ok("alice", "GET "+folder+"system.xml", "")
+	if !strings.Contains(doc, "<ProtocolVersion>&quot;1.0&quot;</ProtocolVersion>") {
+		t.Errorf("doc = %q, want it to contain %q", doc, "<ProtocolVersion>&quot;1.0&quot;</ProtocolVersion>")
+	}
+	if !strings.Contains(doc, "<CapacityInfo>true</CapacityInfo>") {
+		t.Errorf("doc = %q, want it to contain <CapacityInfo>true</CapacityInfo>", doc)
 	}
 	capacity := func() (c struct{ Capacity, Available, Used int64 }) {
 		t.Helper()
@@ -22,8 +25,10 @@ func TestVeeam(t *testing.T) {
 		}
 		return c
 	}
-	if c := capacity(); c.Available <= 0 || c.Capacity != c.Available+c.Used {
-		t.Errorf("%+v", c)
+	if c := capacity(); c.Available <= 0 {
+		t.Errorf("c.Available = %v, want more than 0", c.Available)
+	} else if c.Capacity != c.Available+c.Used {
+		t.Errorf("c.Capacity = %v, want %v", c.Capacity, c.Available+c.Used)
 	}
 	w.ok("alice", "PUT /bucket/k", "12345")
 	w.ok("root", "PUT /bucket?ozone-quota", `{"QuotaBytes":100000}`)

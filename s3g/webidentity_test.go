@@ -193,8 +193,10 @@ func TestSignInPages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if status, _, body := w.send(t, r); status != 200 || json.Unmarshal([]byte(body), &list) != nil {
-			t.Fatalf("%d %s", status, body)
+		if status, _, body := w.send(t, r); status != 200 {
+			t.Fatalf("status = %v, want 200: %s", status, body)
+		} else if err := json.Unmarshal([]byte(body), &list); err != nil {
+			t.Fatalf("%v: %s", err, body)
 		}
 		return list
 	}

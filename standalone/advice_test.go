@@ -134,7 +134,7 @@ func TestAdviceForAnUnusedFolder(t *testing.T) {
 	m.restart(func() { m.o.DataDirs = append(m.o.DataDirs, folder) })
 	m.follow(advice.Quotes{"folders-unused": "ozone admin disk add FOLDER"}, func() {
 		if err := m.client.ChangeDisks(t.Context(), folder, "", false); err == nil || !strings.Contains(err.Error(), "--force") {
-			t.Fatalf("a folder with other files needs --force, but the answer is: %v", err)
+			t.Fatalf("a folder with other files: error = %v, want it to contain --force", err)
 		}
 		m.must(m.client.ChangeDisks(t.Context(), folder, "", true))
 	})

@@ -94,8 +94,10 @@ type checkLoad struct {
 }
 
 func (l *checkLoad) check(ctx context.Context, progress func(float64)) {
-	if r, err := l.Check(ctx, client.CheckOptions{ReadData: *checkData, Progress: progress}); err != nil || !r.Passed {
-		l.b.Errorf("check: %v, %v", r, err)
+	if r, err := l.Check(ctx, client.CheckOptions{ReadData: *checkData, Progress: progress}); err != nil {
+		l.b.Errorf("check: %v", err)
+	} else if !r.Passed {
+		l.b.Errorf("check: got %v, want it to pass", r)
 	}
 }
 

@@ -24,8 +24,11 @@ func TestCheckSavesTheKeyOfADamagedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := runCheck(t, c, client.CheckOptions{ReadData: true})
-	if r.Passed || len(r.Findings) != 1 {
-		t.Fatal(r)
+	if r.Passed {
+		t.Fatalf("the check has passed, want it to fail: %v", r)
+	}
+	if len(r.Findings) != 1 {
+		t.Fatalf("got the findings %v, want 1", r.Findings)
 	}
 	_, saved, _ := strings.Cut(r.Findings[0].Text, "replace the file with ")
 	if content, err := os.ReadFile(saved); !bytes.Equal(content, key) {

@@ -186,11 +186,15 @@ func TestNothingIsDeletedAfterAContradiction(t *testing.T) {
 	}
 	mustRead(t, c, "the deleted object", other, randomBody(2, 1000))
 	status, err := c.Client().Status(t.Context())
-	if text := fmt.Sprint(status.Problems); err != nil || !strings.Contains(text, "No bytes are deleted") {
-		t.Errorf("the status has %s, %v", text, err)
+	if text := fmt.Sprint(status.Problems); err != nil {
+		t.Error(err)
+	} else if !strings.Contains(text, "No bytes are deleted") {
+		t.Errorf("problems = %q, want it to contain %q", text, "No bytes are deleted")
 	}
-	if r := runCheck(t, c, client.CheckOptions{ResumeDeletions: true}); r.Passed || r.DeletionsStopped {
-		t.Errorf("after the deletions were resumed: %v", r)
+	if r := runCheck(t, c, client.CheckOptions{ResumeDeletions: true}); r.Passed {
+		t.Errorf("after the deletions were resumed: the check has passed, want it to fail: %v", r)
+	} else if r.DeletionsStopped {
+		t.Errorf("after the deletions were resumed: they are still stopped: %v", r)
 	}
 	testenv.Eventually(t, "the deleted block is gone", func() bool { return !isStored() })
 	do(t, "DELETE", c.Endpoint()+"/bucket/victim", nil)
@@ -244,9 +248,12 @@ func TestCheckFindsADamagedManifest(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, readData := range []bool{true, false} {
-		if r := runCheck(t, c, client.CheckOptions{ReadData: readData}); r.Passed ||
-			r.Findings[0].Kind != check.KindDamagedFile {
-			t.Errorf("the check finds %v", r)
+		r := runCheck(t, c, client.CheckOptions{ReadData: readData})
+		if r.Passed {
+			t.Errorf("the check has passed, want it to fail: %v", r)
+		}
+		if r.Findings[0].Kind != check.KindDamagedFile {
+			t.Errorf("first finding = %v, want %v", r.Findings[0].Kind, check.KindDamagedFile)
 		}
 	}
 	backUp(t, c, t.TempDir())

@@ -168,7 +168,7 @@ func TestTinyContainers(t *testing.T) {
 	wg.Wait()
 	t.Logf("containers: %v", states(t, c))
 	if s := states(t, c); s["CLOSED"]+s["CLOSING"] < 2 {
-		t.Error("too few containers closed during the streams for this to prove anything")
+		t.Errorf("%v containers closed during the streams, want at least 2 for this to prove anything", s["CLOSED"]+s["CLOSING"])
 	}
 	testenv.Eventually(t, "containers are closed", func() bool { return states(t, c)["CLOSED"] > 2 })
 }

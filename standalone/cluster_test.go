@@ -55,8 +55,11 @@ func do(t *testing.T, method, url string, body []byte) []byte {
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode/100 != 2 {
-		t.Fatalf("%s %s: %s, %v\n%s", method, url, resp.Status, err, answer)
+	if err != nil {
+		t.Fatalf("%s %s: %v", method, url, err)
+	}
+	if resp.StatusCode/100 != 2 {
+		t.Fatalf("%s %s: status = %v, want 2xx: %s", method, url, resp.StatusCode, answer)
 	}
 	return answer
 }
@@ -102,8 +105,10 @@ func TestSurvivesRestart(t *testing.T) {
 func TestRelativeDirectory(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	if o, err := (Options{DataDir: "data"}).withDefaults().completeForOneFolder(); err != nil || o.DataDir != filepath.Join(dir, "data") {
-		t.Errorf("%q, %v", o.DataDir, err)
+	if o, err := (Options{DataDir: "data"}).withDefaults().completeForOneFolder(); err != nil {
+		t.Error(err)
+	} else if o.DataDir != filepath.Join(dir, "data") {
+		t.Errorf("o.DataDir = %v, want %v", o.DataDir, filepath.Join(dir, "data"))
 	}
 }
 
@@ -111,8 +116,10 @@ func TestOneProcessPerDirectory(t *testing.T) {
 	dir := t.TempDir()
 	start(t, Options{DataDir: dir})
 	_, err := Start(t.Context(), Options{DataDir: dir})
-	if !errors.Is(err, dirlock.ErrInUse) || !strings.Contains(err.Error(), dir) {
-		t.Errorf("second start: %v", err)
+	if !errors.Is(err, dirlock.ErrInUse) {
+		t.Errorf("second start: error = %v, want %v", err, dirlock.ErrInUse)
+	} else if !strings.Contains(err.Error(), dir) {
+		t.Errorf("second start: error = %v, want it to contain %q", err, dir)
 	}
 }
 
@@ -126,8 +133,10 @@ func TestEphemeralLeavesNothing(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if left, err := os.ReadDir(parent); err != nil || len(left) != 0 {
-		t.Errorf("left over: %v, %v", left, err)
+	if left, err := os.ReadDir(parent); err != nil {
+		t.Errorf("left over: %v", err)
+	} else if len(left) != 0 {
+		t.Errorf("left over: got the files %v, want none", left)
 	}
 }
 
@@ -164,7 +173,9 @@ func TestCommaInTheFolder(t *testing.T) {
 	c := start(t, Options{DataDir: filepath.Join(parent, "photos,videos")})
 	do(t, http.MethodPut, c.Endpoint()+"/bucket", nil)
 	do(t, http.MethodPut, c.Endpoint()+"/bucket/key", []byte("content"))
-	if entries, err := os.ReadDir(parent); err != nil || len(entries) != 1 {
-		t.Errorf("the store has written outside its folder: %v, %v", entries, err)
+	if entries, err := os.ReadDir(parent); err != nil {
+		t.Error(err)
+	} else if len(entries) != 1 {
+		t.Errorf("the store has written outside its folder: got %v, want one entry", entries)
 	}
 }

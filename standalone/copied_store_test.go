@@ -35,20 +35,29 @@ func countsAsCopy(t *testing.T, folder string) bool {
 
 func TestStoreIsACopyOnlyIfItsOriginalIsSeen(t *testing.T) {
 	original, copied := copiedStore(t)
-	if err := os.RemoveAll(original); err != nil || countsAsCopy(t, copied) {
-		t.Fatal("a store that has moved counts as a copy:", err)
+	if err := os.RemoveAll(original); err != nil {
+		t.Fatal(err)
+	}
+	if countsAsCopy(t, copied) {
+		t.Fatal("a store that has moved counts as a copy")
 	}
 	// Not even root can read through a link that points to itself.
-	if err := os.Symlink(original, original); err != nil || countsAsCopy(t, copied) {
-		t.Fatal("a store whose former path is unreadable counts as a copy:", err)
+	if err := os.Symlink(original, original); err != nil {
+		t.Fatal(err)
+	}
+	if countsAsCopy(t, copied) {
+		t.Fatal("a store whose former path is unreadable counts as a copy")
 	}
 }
 
 func TestCopyDoesNotRepairItsOriginal(t *testing.T) {
 	original, copied := copiedStore(t)
 	id := filepath.Join(original, datanodeName(1), "datanode.id")
-	if err := os.Remove(id); err != nil || !countsAsCopy(t, copied) {
-		t.Fatal("the copy was not recognised:", err)
+	if err := os.Remove(id); err != nil {
+		t.Fatal(err)
+	}
+	if !countsAsCopy(t, copied) {
+		t.Fatal("the copy was not recognised")
 	}
 	if _, err := os.Stat(id); err == nil {
 		t.Error("the copy has written to its original")
@@ -62,7 +71,7 @@ func TestFolderWithoutItsMetadataGetsAdvice(t *testing.T) {
 	}
 	_, err := Start(t.Context(), Options{DataDir: folder})
 	if err == nil || !strings.Contains(err.Error(), "ozone admin om restore") {
-		t.Error("the start gives no advice:", err)
+		t.Errorf("the start gives no advice: error = %v, want it to contain %q", err, "ozone admin om restore")
 	}
 	if _, err := os.Stat(filepath.Join(folder, "om")); err == nil {
 		t.Error("the start has made new metadata")
@@ -83,7 +92,10 @@ func TestFailedGrowthHasAWayBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, err := Start(t.Context(), Options{DataDir: folder})
-	if err != nil || c.Close() != nil {
-		t.Fatal("the advice does not help:", err)
+	if err != nil {
+		t.Fatalf("the advice does not help: %v", err)
+	}
+	if err := c.Close(); err != nil {
+		t.Fatalf("the advice does not help: Close: %v", err)
 	}
 }

@@ -85,7 +85,7 @@ func TestOnlyOMNamesItsBackup(t *testing.T) {
 	}
 	_ = c.Close() // whatever still reads the tables fails
 	if _, err := Start(t.Context(), Options{DataDir: dir}); err == nil || !strings.Contains(err.Error(), command) {
-		t.Fatalf("the next start: %v", err)
+		t.Fatalf("the next start: error = %v, want it to contain %q", err, command)
 	}
 
 	restore(t, copies, dir)

@@ -96,8 +96,10 @@ func TestLastCopyOfAMasterKeyStays(t *testing.T) {
 	other := set(t, map[string]string{"ozone.s3g.sse.keys": "k1:" + base64.StdEncoding.EncodeToString(make([]byte, 32))})
 	err := errors.Join(start(t, Options{DataDir: dir}).Close(), os.Remove(filepath.Join(dir, "sse.key")),
 		start(t, Options{DataDir: dir, Conf: other}).Close())
-	if _, missing := os.Stat(filepath.Join(dir, "sse.key.copy")); err != nil || missing != nil {
-		t.Error(err, missing)
+	if _, missing := os.Stat(filepath.Join(dir, "sse.key.copy")); err != nil {
+		t.Error(err)
+	} else if missing != nil {
+		t.Errorf("want the copy of the key to stay: %v", missing)
 	}
 }
 
@@ -124,7 +126,9 @@ func TestMasterKeyIsOverwrittenOnAllDisks(t *testing.T) {
 	moved := filepath.Join(t.TempDir(), "moved")
 	m.must(os.Rename(m.disk(1)+"/sse.key", moved), os.Remove(m.disk(2)+"/sse.key"))
 	m.restartWith("ozone.s3g.sse.key.file", moved)
-	if exists(m.disk(1)+"/sse.key.copy") || exists(m.disk(2)+"/sse.key.copy") {
-		t.Error("a disk still has the key that was moved away")
+	if exists(m.disk(1) + "/sse.key.copy") {
+		t.Error("disk 1 still has the key that was moved away")
+	} else if exists(m.disk(2) + "/sse.key.copy") {
+		t.Error("disk 2 still has the key that was moved away")
 	}
 }

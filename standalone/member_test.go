@@ -13,7 +13,9 @@ func TestStoppingServerStartsNoOM(t *testing.T) {
 	cmd := exec.Command("true")
 	c := newCluster(Options{Host: Host{LaunchOM: OMCommand(func() *exec.Cmd { return cmd })}})
 	_, err := c.launchOM(ctx, c.opts.Conf, 0)
-	if err == nil || cmd.Process != nil {
-		t.Errorf("the process was started: %v", err)
+	if err == nil {
+		t.Error("got no error, want one")
+	} else if cmd.Process != nil {
+		t.Errorf("the process was started, and the error is %v", err)
 	}
 }

@@ -100,8 +100,12 @@ func TestDatanodesRestoredFromOlderCopies(t *testing.T) {
 			named = append(named, f.Objects...)
 		}
 	}
-	if all := fmt.Sprint(named); !strings.Contains(all, "/bucket/44") || strings.Contains(all, "/bucket/04") {
-		t.Errorf("the check names %s", all)
+	all := fmt.Sprint(named)
+	if !strings.Contains(all, "/bucket/44") {
+		t.Errorf("objects that the check names = %q, want it to contain /bucket/44", all)
+	}
+	if strings.Contains(all, "/bucket/04") {
+		t.Errorf("objects that the check names = %q, want it not to contain /bucket/04", all)
 	}
 
 	for _, key := range lost {

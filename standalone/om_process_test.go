@@ -22,12 +22,18 @@ func TestOutputOfOMInPieces(t *testing.T) {
 	var logged strings.Builder
 	o := &omOutput{log: zerolog.New(&logged).Level(zerolog.WarnLevel)}
 	for _, piece := range []string{"\npanic: ", "it ", "broke"} {
-		if n, err := o.Write([]byte(piece)); n != len(piece) || err != nil {
-			t.Fatal(n, err)
+		n, err := o.Write([]byte(piece))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n != len(piece) {
+			t.Fatalf("bytes written = %v, want %v", n, len(piece))
 		}
 	}
-	if err := o.explain(nil); !strings.HasSuffix(err.Error(), ": panic: it broke") || strings.Count(logged.String(), "\n") != 1 {
-		t.Errorf("%v, and in the log:\n%s", err, &logged)
+	if err := o.explain(nil); !strings.HasSuffix(err.Error(), ": panic: it broke") {
+		t.Errorf("error = %v, want it to end with %q", err, ": panic: it broke")
+	} else if strings.Count(logged.String(), "\n") != 1 {
+		t.Errorf("log = %q, want one line", &logged)
 	}
 }
 

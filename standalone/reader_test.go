@@ -61,8 +61,10 @@ func readDeletedObjects(t *testing.T, appends int) {
 	}
 	testenv.Eventually(t, "the object without readers is deleted", gone("unread"))
 	for key, r := range readers {
-		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, body) {
-			t.Errorf("what was %s ended after %d of %d bytes: %v", key, len(got), len(body), err)
+		if got, err := io.ReadAll(r); err != nil {
+			t.Errorf("what was %s: after %d bytes: %v", key, len(got), err)
+		} else if !bytes.Equal(got, body) {
+			t.Errorf("what was %s: got %d bytes that differ from the %d wanted", key, len(got), len(body))
 		}
 		if err := r.Close(); err != nil {
 			t.Error(err)

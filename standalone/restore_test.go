@@ -101,8 +101,10 @@ func mustRead(t *testing.T, c *Cluster, name string, o client.Object, want []byt
 	t.Helper()
 	r := c.Client().ReadObject(t.Context(), o, 0, -1)
 	defer r.Close()
-	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%s: %d bytes, %v", name, len(got), err)
+	if got, err := io.ReadAll(r); err != nil {
+		t.Errorf("%s: %v", name, err)
+	} else if !bytes.Equal(got, want) {
+		t.Errorf("%s: got %d bytes that differ from the %d wanted", name, len(got), len(want))
 	}
 }
 
@@ -173,8 +175,11 @@ func TestRestoreOlderMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	newBlock := block(t, c, "new")
-	if newBlock.Container <= oldBlock.Container || newBlock.Local <= oldBlock.Local {
-		t.Errorf("block %v was given after %v", newBlock, oldBlock)
+	if newBlock.Container <= oldBlock.Container {
+		t.Errorf("newBlock.Container = %v, want more than %v", newBlock.Container, oldBlock.Container)
+	}
+	if newBlock.Local <= oldBlock.Local {
+		t.Errorf("newBlock.Local = %v, want more than %v", newBlock.Local, oldBlock.Local)
 	}
 	// When a container that closed later is fenced, om has also checked the old one.
 	if err := c.Client().CloseContainer(t.Context(), newBlock.Container); err != nil {
@@ -184,8 +189,10 @@ func TestRestoreOlderMetadata(t *testing.T) {
 		info, err := c.Client().GetContainer(t.Context(), newBlock.Container)
 		return err == nil && info.Fenced
 	})
-	if old, err := c.Client().GetContainer(t.Context(), oldBlock.Container); err != nil || old.Fenced {
-		t.Errorf("the container with unknown blocks: %+v, %v", old, err)
+	if old, err := c.Client().GetContainer(t.Context(), oldBlock.Container); err != nil {
+		t.Errorf("the container with unknown blocks: %v", err)
+	} else if old.Fenced {
+		t.Errorf("the container with unknown blocks: got %+v, want it not fenced", old)
 	}
 	mustRead(t, c, "an object that the backup does not know", later, body("later"))
 	mustRead(t, c, "new", fresh, body("new"))
@@ -288,7 +295,7 @@ func TestOlderBackupDoesNotSilentlyReplaceANewerOne(t *testing.T) {
 	run("first")
 	restore(t, older, dir)
 	if _, err := Start(t.Context(), Options{DataDir: dir}); err == nil || !strings.Contains(err.Error(), newer) {
-		t.Fatal("the start does not name the newer backup:", err)
+		t.Fatalf("the start does not name the newer backup: error = %v, want it to contain %q", err, newer)
 	}
 	if err := os.Rename(newer, newer+".old"); err != nil {
 		t.Fatal(err)

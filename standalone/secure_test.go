@@ -21,8 +21,10 @@ func TestSecureRestart(t *testing.T) {
 	dir := t.TempDir()
 	o := Options{DataDir: dir, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})}
 	c := start(t, o)
-	if want := filepath.Join(dir, "admin.key"); !c.Secure() || c.AdminKeyFile() != want {
-		t.Fatalf("secure %t, key in %s", c.Secure(), c.AdminKeyFile())
+	if want := filepath.Join(dir, "admin.key"); !c.Secure() {
+		t.Fatal("the store is not secure")
+	} else if got := c.AdminKeyFile(); got != want {
+		t.Fatalf("admin key file = %q, want %q", got, want)
 	}
 	secret, err := c.Client().NewSecret(t.Context(), "alice")
 	if err != nil {
@@ -36,8 +38,10 @@ func TestSecureRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	c = start(t, o)
-	if got, err := c.Client().Credential(t.Context(), "alice"); got.Secret != secret || err != nil {
-		t.Errorf("the secret is another, or %v", err)
+	if got, err := c.Client().Credential(t.Context(), "alice"); err != nil {
+		t.Error(err)
+	} else if got.Secret != secret {
+		t.Errorf("secret = %q, want %q", got.Secret, secret)
 	}
 	for _, caller := range []struct {
 		key  []byte
@@ -103,8 +107,10 @@ func TestSecureRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	c = start(t, o)
-	if got, err := c.Client().Credential(t.Context(), "alice"); got.Secret != secret || err != nil {
-		t.Errorf("the secret is another, or %v", err)
+	if got, err := c.Client().Credential(t.Context(), "alice"); err != nil {
+		t.Error(err)
+	} else if got.Secret != secret {
+		t.Errorf("secret = %q, want %q", got.Secret, secret)
 	}
 	put("new")
 	for _, key := range []string{"old", "new"} {

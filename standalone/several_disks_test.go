@@ -179,8 +179,10 @@ func TestTablesAreBuiltAgain(t *testing.T) {
 	m.restart(func() { m.must(os.RemoveAll(first)) })
 	damaged := m.tables()
 	m.restart(func() { m.must(os.WriteFile(damaged+"/table/MARKER", []byte("garbage"), 0o600)) })
-	if after := fmt.Sprint(len(buckets())); after != before || m.tables() == damaged {
-		t.Errorf("%s buckets of %s, with the tables in %s", after, before, m.tables())
+	if after := fmt.Sprint(len(buckets())); after != before {
+		t.Errorf("buckets = %v, want %v", after, before)
+	} else if m.tables() == damaged {
+		t.Errorf("the tables are still in the damaged folder %s", damaged)
 	}
 	testenv.Eventually(t, "the damaged tables are deleted", func() bool {
 		_, err := os.Stat(damaged)
@@ -200,8 +202,10 @@ func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
 	}
 	m.must(syscall.Kill(pid, syscall.SIGKILL))
 	m.put()
-	if notes := m.disks().om.restarts.notes(); len(notes) != 1 || !strings.Contains(notes[0].Text, "signal: killed") {
-		t.Errorf("the notes of the status are %v", notes)
+	if notes := m.disks().om.restarts.notes(); len(notes) != 1 {
+		t.Errorf("got the notes %v, want 1", notes)
+	} else if !strings.Contains(notes[0].Text, "signal: killed") {
+		t.Errorf("note = %q, want it to contain %q", notes[0].Text, "signal: killed")
 	}
 	lost := filepath.Dir(m.tables())
 	m.unplug(lost)
@@ -464,8 +468,11 @@ func TestChangesFromTheJournal(t *testing.T) {
 	m.must(err)
 	reached, _, err := raftnode.Unpack(filepath.Join(t.TempDir(), "table"), stream)
 	m.must(err, stream.Close())
-	if reached < index || index <= h.Index {
-		t.Errorf("the base has entry %d, its changes %d, and om %d", h.Index, reached, index)
+	if reached < index {
+		t.Errorf("the changes reach entry %v, want at least om's entry %v", reached, index)
+	}
+	if index <= h.Index {
+		t.Errorf("om has entry %v, want one after the base's entry %v", index, h.Index)
 	}
 }
 

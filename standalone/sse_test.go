@@ -29,8 +29,11 @@ func TestEncryptionKeySurvives(t *testing.T) {
 			}
 			req.Header.Set("x-amz-server-side-encryption", "AES256")
 			resp, err := http.DefaultTransport.RoundTrip(req)
-			if err != nil || resp.StatusCode != http.StatusOK {
-				t.Fatalf("%v %v", resp, err)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if resp.StatusCode != http.StatusOK {
+				t.Fatalf("status = %v, want %v", resp.StatusCode, http.StatusOK)
 			}
 			_ = resp.Body.Close()
 			http.DefaultTransport.(*http.Transport).CloseIdleConnections()
@@ -38,8 +41,10 @@ func TestEncryptionKeySurvives(t *testing.T) {
 		if got := do(t, http.MethodGet, c.Endpoint()+"/bucket/k", nil); string(got) != "content" {
 			t.Errorf("read %q", got)
 		}
-		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-			t.Errorf("%v %v", info, err)
+		if info, err := os.Stat(path); err != nil {
+			t.Error(err)
+		} else if info.Mode().Perm() != 0o600 {
+			t.Errorf("mode = %o, want 600", info.Mode().Perm())
 		}
 		if err := c.Close(); err != nil {
 			t.Fatal(err)
@@ -146,8 +151,10 @@ func TestAdminKeyIsDamaged(t *testing.T) {
 			if len(stores) != 1 {
 				t.Fatalf("found %+v", stores)
 			}
-			if found, err := os.ReadFile(stores[0].AdminKey); err != nil || string(found) != string(good) {
-				t.Errorf("%s is not a good copy: %v", stores[0].AdminKey, err)
+			if found, err := os.ReadFile(stores[0].AdminKey); err != nil {
+				t.Error(err)
+			} else if string(found) != string(good) {
+				t.Errorf("%s has %q, want the good copy %q", stores[0].AdminKey, found, good)
 			}
 		}
 	}

@@ -37,7 +37,9 @@ func TestUndeletedBucketGetsTheRedundancyOfAGrownStore(t *testing.T) {
 	m.restart(func() { m.o.DataDirs = []string{m.o.DataDir, t.TempDir(), t.TempDir()} })
 	_, err = m.Client().UndeleteBucket(t.Context(), b.ID, "")
 	m.must(err)
-	if b, err = m.Client().GetBucket(t.Context(), ref, ""); err != nil || b.Replication != client.Three {
-		t.Errorf("the replication is %s: %v", b.Replication, err)
+	if b, err = m.Client().GetBucket(t.Context(), ref, ""); err != nil {
+		t.Error(err)
+	} else if b.Replication != client.Three {
+		t.Errorf("b.Replication = %v, want %v", b.Replication, client.Three)
 	}
 }

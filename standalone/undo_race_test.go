@@ -35,8 +35,10 @@ func TestErasedVersionReturnsBelowAWriteDuringTheUndo(t *testing.T) {
 	}
 	for id, content := range map[string]string{"": "new", "null": "original"} {
 		o, err := store.GetObject(ctx, client.KeyRef{BucketRef: bucket, Key: "k", VersionID: id}, "")
-		if err != nil || int(o.Size) != len(content) {
-			t.Errorf("version %q has %d bytes, want %q: %v", id, o.Size, content, err)
+		if err != nil {
+			t.Errorf("version %q: %v", id, err)
+		} else if int(o.Size) != len(content) {
+			t.Errorf("version %q: size = %v, want %v", id, int(o.Size), len(content))
 		}
 	}
 }

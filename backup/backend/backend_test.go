@@ -36,12 +36,18 @@ func TestEveryChangeIsNoticed(t *testing.T) {
 		sizes, err := p.List(t.Context(), "a/")
 		must(t, err)
 		got, err := p.ReadAll(t.Context(), "a/file", sizes["a/file"][0])
-		if err != nil || !bytes.Equal(got, data) {
-			t.Fatalf("%d bytes: got %d, %v", size, len(got), err)
+		if err != nil {
+			t.Fatalf("file of %v bytes: got error %v, want none", size, err)
+		}
+		if !bytes.Equal(got, data) {
+			t.Fatalf("file of %v bytes: got %d bytes that differ from the %d wanted", size, len(got), len(data))
 		}
 		last := int64(max(size-1, 0) / Segment)
-		if got, err = p.Read(t.Context(), "a/file", int64(size), last); err != nil || !bytes.Equal(got, data[last*Segment:]) {
-			t.Errorf("the last segment of %d bytes: %v", size, err)
+		if got, err = p.Read(t.Context(), "a/file", int64(size), last); err != nil {
+			t.Errorf("the last segment of %v bytes: got error %v, want none", size, err)
+		} else if !bytes.Equal(got, data[last*Segment:]) {
+			t.Errorf("the last segment of %v bytes: got %d bytes that differ from the %d wanted",
+				size, len(got), len(data[last*Segment:]))
 		}
 		path := filepath.Join(dir, "a", "file")
 		stored, _ := os.ReadFile(path)
@@ -111,8 +117,10 @@ func TestKeyFiles(t *testing.T) {
 		if _, err := Open(t.Context(), o, true); (err == nil) != (len(damaged) < 2) {
 			t.Errorf("without %v: %v", damaged, err)
 		}
-		if mended, err := p.CheckIdentityAndMendKey(t.Context(), "a/file"); err != nil || !slices.Equal(mended, damaged) {
-			t.Errorf("without %v: mended %v, %v", damaged, mended, err)
+		if mended, err := p.CheckIdentityAndMendKey(t.Context(), "a/file"); err != nil {
+			t.Errorf("without %v: got error %v, want none", damaged, err)
+		} else if !slices.Equal(mended, damaged) {
+			t.Errorf("without %v: mended files: got %v, want %v", damaged, mended, damaged)
 		}
 	}
 	must(t, os.Rename(dir+"/usb/a", dir+"/a")) // as on an older copy of the disk

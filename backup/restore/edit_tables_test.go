@@ -18,8 +18,12 @@ func TestRedundancyChangesOnlyWithTooFewDisks(t *testing.T) {
 		{0, three, three}, {1, three, one}, {2, three, three}, {1, one, one}, {3, one, one},
 	} {
 		e, got := edit{Options: Options{Free: make([]uint64, c.disks)}}, c.had
-		if changed := e.fitRedundancy(&got.replication, &got.scheme); got != c.want || changed != (got != c.had) {
-			t.Errorf("%v on %d disks: %v, changed: %v", c.had, c.disks, got, changed)
+		changed := e.fitRedundancy(&got.replication, &got.scheme)
+		if got != c.want {
+			t.Errorf("%v on %v disks: redundancy: got %v, want %v", c.had, c.disks, got, c.want)
+		}
+		if changed != (got != c.had) {
+			t.Errorf("%v on %v disks: changed: got %v, want %v", c.had, c.disks, changed, !changed)
 		}
 	}
 }

@@ -28,8 +28,12 @@ func TestWaitSucceedsOnlyWithAllCopies(t *testing.T) {
 		for then, succeeds := range map[client.Safety]bool{{}: true, {IncompleteContainers: 1}: false, {Unknown: true}: false} {
 			store := slowCopy{time.Now(), then}
 			err := awaitCopies(t.Context(), io.Discard, store)
-			if took := time.Since(store.began); (err == nil) != succeeds || took < 2*time.Minute {
-				t.Errorf("with %+v the wait ends after %v: %v", then, took, err)
+			took := time.Since(store.began)
+			if (err == nil) != succeeds {
+				t.Errorf("with %+v: got error %v, want success: %v", then, err, succeeds)
+			}
+			if took < 2*time.Minute {
+				t.Errorf("with %+v: duration of the wait: got %v, want at least %v", then, took, 2*time.Minute)
 			}
 		}
 	})

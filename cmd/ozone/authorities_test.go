@@ -81,8 +81,11 @@ func TestServerTrustsPrivateAuthorities(t *testing.T) {
 func TestEveryProgramHasPublicAuthorities(t *testing.T) {
 	const format = `{{if eq .Name "main"}}{{.ImportPath}} {{.Deps}}{{end}}`
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", format, "../...").Output()
-	if err != nil || len(out) == 0 {
-		t.Fatalf("go list names no programs: %v", err)
+	if err != nil {
+		t.Fatalf("go list: got error %v, want none", err)
+	}
+	if len(out) == 0 {
+		t.Fatal("go list names no programs, want at least one")
 	}
 	for line := range strings.Lines(string(out)) {
 		if program, imports, _ := strings.Cut(line, " "); !strings.Contains(imports, "security/publicroots") {

@@ -65,8 +65,11 @@ func TestBinary(t *testing.T) {
 			if code := cmd.ProcessState.ExitCode(); code != test.code {
 				t.Errorf("exit code %d, want %d; %s", code, test.code, stderr.String())
 			}
-			if !strings.Contains(out.String(), test.out) || !strings.HasPrefix(stderr.String(), test.stderr) {
-				t.Errorf("printed %q and %q", out.String(), stderr.String())
+			if !strings.Contains(out.String(), test.out) {
+				t.Errorf("stdout: got %q, want it to contain %q", out.String(), test.out)
+			}
+			if !strings.HasPrefix(stderr.String(), test.stderr) {
+				t.Errorf("stderr: got %q, want it to start with %q", stderr.String(), test.stderr)
 			}
 			if test.code == 255 && strings.Count(stderr.String(), "\n") != 1 {
 				t.Errorf("not one line: %q", stderr.String())

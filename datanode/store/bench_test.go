@@ -141,8 +141,12 @@ func BenchmarkOpen(b *testing.B) {
 				b.Fatal(err)
 			}
 			b.StopTimer()
-			if r, _, _ := s.Reports(0); len(r) != 1 || r[0].Blocks != blocks {
-				b.Fatalf("reports %v", r)
+			r, _, _ := s.Reports(0)
+			if len(r) != 1 {
+				b.Fatalf("reports: got %v, want one", r)
+			}
+			if r[0].Blocks != blocks {
+				b.Fatalf("blocks: got %v, want %v", r[0].Blocks, blocks)
 			}
 			if err := s.Close(ctx); err != nil {
 				b.Fatal(err)

@@ -115,8 +115,11 @@ func TestThrottledReads(t *testing.T) {
 			began := time.Now()
 			resp, _, err := read(ctx, s, &dnpb.ReadRequest{Block: block(1, 1), Length: 100, Throttled: true})
 			must(t, err)
-			if resp.DiskHasClients != want || time.Since(began) > 0 {
-				t.Errorf("the response is %v after %v", resp, time.Since(began))
+			if resp.DiskHasClients != want {
+				t.Errorf("DiskHasClients: got %v, want %v", resp.DiskHasClients, want)
+			}
+			if took := time.Since(began); took > 0 {
+				t.Errorf("duration of the read: got %v, want 0", took)
 			}
 		}
 	})

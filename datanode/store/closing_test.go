@@ -62,8 +62,11 @@ func (x *closing) seal(local uint64, length int) error {
 func (x *closing) is(want dnpb.ContainerState) {
 	x.t.Helper()
 	r, _, _ := x.s.Reports(0)
-	if len(r) != 1 || r[0].State != want {
-		x.t.Fatalf("reports %v, want %v", r, want)
+	if len(r) != 1 {
+		x.t.Fatalf("reports: got %v, want one", r)
+	}
+	if r[0].State != want {
+		x.t.Fatalf("state: got %v, want %v", r[0].State, want)
 	}
 }
 
@@ -204,8 +207,10 @@ func TestClosingUnderLoad(t *testing.T) {
 		n++
 		whole := data.([]byte)
 		got, err := verified(s, block(1, local.(uint64)), 0, uint64(len(whole)), uint64(crc32c.Sum(whole)))
-		if err != nil || len(got) != len(whole) {
-			t.Errorf("block %d: %v", local, err)
+		if err != nil {
+			t.Errorf("block %v: got error %v, want none", local, err)
+		} else if len(got) != len(whole) {
+			t.Errorf("block %v: length: got %v, want %v", local, len(got), len(whole))
 		}
 		return true
 	})

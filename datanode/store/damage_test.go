@@ -145,8 +145,11 @@ func (x *session) check(t *testing.T, fsys vfs.FS) {
 		if _, tried := x.deleted[local]; tried && (errors.Is(err, ozerr.BlockNotFound) || errors.Is(err, ozerr.ContainerNotFound)) {
 			continue
 		}
-		if err != nil || !bytes.Equal(got, data) {
-			t.Fatalf("block %d: %v", local, err)
+		if err != nil {
+			t.Fatalf("block %v: got error %v, want none", local, err)
+		}
+		if !bytes.Equal(got, data) {
+			t.Fatalf("block %v: got %d bytes that differ from the %d wanted", local, len(got), len(data))
 		}
 	}
 	for local, done := range x.deleted {
@@ -231,8 +234,11 @@ func TestDamage(t *testing.T) {
 		_ = s.Close(ctx) // may fail for a damaged container
 	}
 	t.Logf("%d blocks lost, %d times unhealthy", lost, unhealthy)
-	if lost == 0 || unhealthy == 0 {
-		t.Fatalf("damage did no harm (%d blocks, %d containers): the test tests nothing", lost, unhealthy)
+	if lost == 0 {
+		t.Fatal("the damage did no harm, so the test tests nothing: lost blocks: got 0, want at least 1")
+	}
+	if unhealthy == 0 {
+		t.Fatal("the damage did no harm, so the test tests nothing: unhealthy containers: got 0, want at least 1")
 	}
 }
 

@@ -89,8 +89,12 @@ func TestHungDisk(t *testing.T) {
 					holds(t, s, block(c, 1), small)
 					must(t, s.Delete(ctx, []*commonpb.BlockID{block(c, local)}))
 				}
-				if reports, _, _ := s.Reports(0); len(reports) < 20 || len(s.Disks()) != 2 {
-					t.Fatalf("got %d containers on %d disks, want at least 20 on 2", len(reports), len(s.Disks()))
+				reports, _, _ := s.Reports(0)
+				if len(reports) < 20 {
+					t.Fatalf("containers: got %v, want at least 20", len(reports))
+				}
+				if got := len(s.Disks()); got != 2 {
+					t.Fatalf("disks: got %v, want 2", got)
 				}
 			}
 			work(2)
@@ -130,8 +134,11 @@ func TestHungDisk(t *testing.T) {
 					unhealthy++
 				}
 			}
-			if !full || unhealthy < len(on[0]) {
-				t.Errorf("%d containers of %d are reported unhealthy, full %v", unhealthy, len(on[0]), full)
+			if !full {
+				t.Error("got a partial report, want a full one")
+			}
+			if unhealthy < len(on[0]) {
+				t.Errorf("containers reported as unhealthy: got %v, want at least %v", unhealthy, len(on[0]))
 			}
 			_ = s.Close(ctx) // must return, with an error because of the bad disk
 		})
@@ -239,8 +246,13 @@ func TestDiskTrials(t *testing.T) {
 			if s.CheckDisks(ctx) {
 				t.Fatal("CheckDisks asks for a third check after two failed ones")
 			}
-			if d := s.Disks()[0]; !d.Failed || !strings.Contains(d.Reason, "2 of its last 2 checks failed") {
-				t.Fatalf("after two: %v", d)
+			d := s.Disks()[0]
+			if !d.Failed {
+				t.Fatalf("after two checks: got the disk %v, want it failed", d)
+			}
+			if !strings.Contains(d.Reason, "2 of its last 2 checks failed") {
+				t.Fatalf("after two checks: reason: got %q, want it to contain %q",
+					d.Reason, "2 of its last 2 checks failed")
 			}
 			for _, c := range on[0] { // readable blocks are still served
 				holds(t, s, block(c, 1), small)
@@ -269,8 +281,10 @@ func TestDiskTrials(t *testing.T) {
 		})
 		s.CheckDisks(ctx)
 		s.CheckDisks(ctx)
-		if d := s.Disks()[0]; !d.Failed || !strings.Contains(d.Reason, "other bytes") {
-			t.Fatalf("disk: %v", d)
+		if d := s.Disks()[0]; !d.Failed {
+			t.Fatalf("got the disk %v, want it failed", d)
+		} else if !strings.Contains(d.Reason, "other bytes") {
+			t.Fatalf("reason: got %q, want it to contain %q", d.Reason, "other bytes")
 		}
 	})
 	for _, full := range []error{syscall.ENOSPC, syscall.EDQUOT} {
@@ -278,8 +292,11 @@ func TestDiskTrials(t *testing.T) {
 			s, bad, _ := twoDisks(t, nil)
 			bad.SetHook(failing(vfstest.OpWrite, full))
 			for range 3 {
-				if s.CheckDisks(ctx) || s.Disks()[0].Failed {
-					t.Fatal("a full disk is taken for a broken one")
+				if s.CheckDisks(ctx) {
+					t.Fatal("CheckDisks of a full disk: got true, want false, as it is not broken")
+				}
+				if d := s.Disks()[0]; d.Failed {
+					t.Fatalf("a full disk is taken for a broken one: got %v, want it not failed", d)
 				}
 			}
 		})
@@ -386,8 +403,12 @@ func TestReadEndsWithItsContext(t *testing.T) {
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		start := time.Now()
-		if _, _, err := read(short, s, &dnpb.ReadRequest{Block: id, Length: 10}); !errors.Is(err, ozerr.Timeout) || time.Since(start) != time.Second {
-			t.Errorf("after %v: %v", time.Since(start), err)
+		_, _, err := read(short, s, &dnpb.ReadRequest{Block: id, Length: 10})
+		if !errors.Is(err, ozerr.Timeout) {
+			t.Errorf("read: got error %v, want %v", err, ozerr.Timeout)
+		}
+		if took := time.Since(start); took != time.Second {
+			t.Errorf("duration of the read: got %v, want %v", took, time.Second)
 		}
 		close(thaw)
 		holds(t, s, id, small)

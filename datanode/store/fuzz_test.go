@@ -40,8 +40,11 @@ func FuzzParseCheckpoint(f *testing.F) {
 			return
 		}
 		again, err := rewrite(once)
-		if err != nil || !bytes.Equal(again, once) {
-			t.Fatalf("accepted, but not when written again: %v", err)
+		if err != nil {
+			t.Fatalf("accepted, then written again: got error %v, want none", err)
+		}
+		if !bytes.Equal(again, once) {
+			t.Fatalf("accepted, then written again: got %x, want %x", again, once)
 		}
 	})
 }

@@ -113,7 +113,9 @@ func TestLogUnderAnotherNameIsNotServed(t *testing.T) {
 			must(t, vfs.WriteFile(mem, dir+"0000000000000002.log", log))
 		}
 	}
-	if r := reportOf(memSet(t, mem.Kill()), 2); r.GetState() != dnpb.ContainerState_UNHEALTHY || r.Blocks > 0 {
-		t.Errorf("the report is %v", r)
+	if r := reportOf(memSet(t, mem.Kill()), 2); r.GetState() != dnpb.ContainerState_UNHEALTHY {
+		t.Errorf("state: got %v, want %v", r.GetState(), dnpb.ContainerState_UNHEALTHY)
+	} else if r.Blocks > 0 {
+		t.Errorf("blocks: got %v, want 0", r.Blocks)
 	}
 }

@@ -145,8 +145,12 @@ func TestHardDiskReadsConcurrentUploads(t *testing.T) {
 			must(t, d.Scrubber("/d1", unbounded).Pass(ctx))
 			scrub := rateSince(began, 8*16)
 			t.Logf("with %d MiB for runs: GET %d MB/s, scrub %d MB/s", runMemory/mib, get, scrub)
-			if get >= 150 != (runMemory > 0) || scrub < 150 {
-				t.Error("want 150 MB/s for the scrub, and for the GET exactly if there are runs")
+			if get >= 150 != (runMemory > 0) {
+				t.Errorf("GET: got %v MB/s with %v MiB for runs, want at least 150 exactly if there are runs",
+					get, runMemory/mib)
+			}
+			if scrub < 150 {
+				t.Errorf("scrub: got %v MB/s, want at least 150", scrub)
 			}
 		})
 	}

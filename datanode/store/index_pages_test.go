@@ -91,8 +91,12 @@ func (d pagedDisk) check() {
 		}
 	}
 	got, err := d.listed()
-	if r := reportOf(d.Set, 1); !slices.Equal(got, slices.Sorted(maps.Keys(d.want))) || int(r.Blocks) != len(got) {
-		d.t.Fatalf("%d blocks are listed and %d reported, want %d: %v", len(got), r.Blocks, len(d.want), err)
+	r := reportOf(d.Set, 1)
+	if want := slices.Sorted(maps.Keys(d.want)); !slices.Equal(got, want) {
+		d.t.Fatalf("listed blocks: got %v, want %v (error: %v)", got, want, err)
+	}
+	if int(r.Blocks) != len(got) {
+		d.t.Fatalf("reported blocks: got %v, want %v", int(r.Blocks), len(got))
 	}
 }
 
@@ -160,8 +164,11 @@ func TestIndexFailsWhileItIsInUse(t *testing.T) {
 			d.check()
 			d.fault.SetHook(nil)
 			must(t, d.Maintain(ctx, time.Now()))
-			if !bytes.Equal(d.file(firstLog + ".idx")[48:], rows) || bytes.Equal(rows, older[48:]) {
-				t.Error("the checkpoint does not have the right rows")
+			if got := d.file(firstLog + ".idx")[48:]; !bytes.Equal(got, rows) {
+				t.Errorf("rows of the checkpoint: got %d bytes that differ from the %d wanted", len(got), len(rows))
+			}
+			if bytes.Equal(rows, older[48:]) {
+				t.Error("the rows equal those of the older checkpoint, want them to differ")
 			}
 			d.on(d.mem.Kill()).check()
 		})
@@ -215,8 +222,10 @@ func TestReadsDuringChangesOfTheIndex(t *testing.T) {
 		for i := 0; reading.Err() == nil; i++ {
 			local := []uint64{2, 502, 1018}[i%3] // twice a prime
 			_, _, err := read(ctx, d.Set, &dnpb.ReadRequest{Block: block(1, local)})
-			if got, failed := d.listed(); err != nil || !slices.Contains(got, local) {
-				t.Errorf("block %d: %v, %v", local, err, failed)
+			if got, failed := d.listed(); err != nil {
+				t.Errorf("reading block %v: got error %v, want none", local, err)
+			} else if !slices.Contains(got, local) {
+				t.Errorf("got %v listed blocks without block %v, want it listed (error: %v)", len(got), local, failed)
 			}
 		}
 	})
@@ -233,8 +242,10 @@ func TestColdReadCostsOneMoreRead(t *testing.T) {
 	d.fault.AfterRead(func(vfstest.Op) { reads.Add(1) })
 	for _, want := range []int32{2, 1} {
 		_, _, err := read(ctx, d.Set, &dnpb.ReadRequest{Block: block(1, 700), Length: 5})
-		if got := reads.Swap(0); got != want || err != nil {
-			t.Errorf("%d reads, want %d: %v", got, want, err)
+		if got := reads.Swap(0); err != nil {
+			t.Errorf("read: got error %v, want none", err)
+		} else if got != want {
+			t.Errorf("disk reads: got %v, want %v", got, want)
 		}
 	}
 }
@@ -248,8 +259,12 @@ func TestDeletedBlocksLeaveNothingAfterTheFence(t *testing.T) {
 	d.fenced.Store(true)
 	_, err := d.Compact(ctx, "/d", store.Compaction{MinDead: 10_000, Ratio: 0.33}, unbounded)
 	must(t, err)
-	if index, log := len(d.file(firstLog+".idx")), len(d.file(firstLog+".log")); index != 48+24 || log > 4500 {
-		t.Errorf("one block has an index of %d bytes, and a log of %d", index, log)
+	index, log := len(d.file(firstLog+".idx")), len(d.file(firstLog+".log"))
+	if index != 48+24 {
+		t.Errorf("with one block: bytes of the index: got %v, want %v", index, 48+24)
+	}
+	if log > 4500 {
+		t.Errorf("with one block: bytes of the log: got %v, want at most 4500", log)
 	}
 	must(t, d.mem.Remove(firstLog+".idx"))
 	d = d.on(d.mem.Kill())
@@ -288,7 +303,9 @@ func TestHolesCountTowardsCompaction(t *testing.T) {
 	must(t, errors.Join(put(s, 1, smallBlock(1)), put(s, 2, make([]byte, 4<<20)), s.CloseContainer(ctx, 1),
 		s.Delete(ctx, []*commonpb.BlockID{block(1, 2)}), s.Maintain(ctx, time.Now())))
 	_, err := s.Compact(ctx, dir, store.Compaction{MinDead: 1 << 20, Ratio: 0.33}, unbounded)
-	if size := reportOf(s, 1).FileBytes; size > 10_000 || err != nil {
-		t.Errorf("the log has %d bytes: %v", size, err)
+	if size := reportOf(s, 1).FileBytes; err != nil {
+		t.Errorf("Compact: got error %v, want none", err)
+	} else if size > 10_000 {
+		t.Errorf("bytes of the log: got %v, want at most %v", size, 10_000)
 	}
 }

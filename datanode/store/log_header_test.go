@@ -76,8 +76,12 @@ func survivesLostHeader(t *testing.T, disk *vfstest.Fault) {
 		holds(t, s, block(1, 1), bytesFor(1, 100_000))
 		holds(t, s, block(1, 2), nil)
 		holds(t, s, block(1, 3), bytesFor(3, 300_000))
-		if failed, _ := s.FailedDisks(); failed > 0 || isUnhealthy(s) != unhealthy {
-			t.Fatalf("%d failed disks, unhealthy: %t; want none and %t", failed, isUnhealthy(s), unhealthy)
+		failed, _ := s.FailedDisks()
+		if failed > 0 {
+			t.Fatalf("failed disks: got %v, want 0", failed)
+		}
+		if got := isUnhealthy(s); got != unhealthy {
+			t.Fatalf("unhealthy: got %v, want %v", got, unhealthy)
 		}
 	}
 	restart(true)

@@ -436,14 +436,20 @@ func (m *model) list() map[name]uint32 {
 func (m *model) same(n name, data []byte) {
 	crc := uint64(crc32c.Sum(data))
 	got, err := verified(m.set, n.id(), 0, uint64(len(data)), crc)
-	if err != nil || !bytes.Equal(got, data) {
-		m.t.Fatalf("%v: %d bytes, want %d, %v", n, len(got), len(data), err)
+	if err != nil {
+		m.t.Fatalf("%v: got error %v, want none", n, err)
+	}
+	if !bytes.Equal(got, data) {
+		m.t.Fatalf("%v: got %d bytes that differ from the %d wanted", n, len(got), len(data))
 	}
 	off := rapid.Uint64Range(0, uint64(len(data))).Draw(m.t, "off")
 	length := rapid.Uint64Range(0, uint64(len(data))-off).Draw(m.t, "n")
 	got, err = verified(m.set, n.id(), off, length, crc)
-	if err != nil || !bytes.Equal(got, data[off:off+length]) {
-		m.t.Fatalf("%v [%d,+%d): %d bytes, %v", n, off, length, len(got), err)
+	if err != nil {
+		m.t.Fatalf("%v [%v,+%v): got error %v, want none", n, off, length, err)
+	}
+	if !bytes.Equal(got, data[off:off+length]) {
+		m.t.Fatalf("%v [%v,+%v): got %v bytes that differ from the %v wanted", n, off, length, len(got), length)
 	}
 }
 

@@ -25,8 +25,10 @@ func TestLargeWritesLeaveTheCache(t *testing.T) {
 		case op.Kind == vfstest.OpSync:
 			synced = len(large)
 		case op.Kind == vfstest.OpDropCache:
-			if n := large[op.Off]; n != len(dropped)+1 || n > synced {
-				t.Errorf("dropped write %d (0: none) at %d after %d others, with %d synced", n, op.Off, len(dropped), synced)
+			if n := large[op.Off]; n != len(dropped)+1 {
+				t.Errorf("dropped write %v (0: none) at %v, want write %v", n, op.Off, len(dropped)+1)
+			} else if n > synced {
+				t.Errorf("dropped write %v at %v, want one of the %v synced writes", n, op.Off, synced)
 			}
 			dropped = append(dropped, op.Off)
 		}
@@ -44,7 +46,10 @@ func TestLargeWritesLeaveTheCache(t *testing.T) {
 	if err := s.Close(ctx); err != nil { // waits until the cache has been dropped
 		t.Fatal(err)
 	}
-	if len(large) != writes || len(dropped) != writes-128 {
-		t.Errorf("dropped %d of %d large writes, want all but 128", len(dropped), len(large))
+	if len(large) != writes {
+		t.Errorf("large writes: got %v, want %v", len(large), writes)
+	}
+	if len(dropped) != writes-128 {
+		t.Errorf("dropped writes: got %v, want %v (all but 128)", len(dropped), writes-128)
 	}
 }

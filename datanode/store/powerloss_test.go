@@ -179,8 +179,12 @@ func (p *powerHistory) holds(set *store.Set, before, after facts) map[name][]byt
 	listed, served := map[name]bool{}, map[name][]byte{}
 	reports, _, _ := set.Reports(0)
 	for _, r := range reports {
-		if r.State == dnpb.ContainerState_UNHEALTHY || before.closed[r.Id] && r.State != dnpb.ContainerState_CLOSED {
-			p.t.Fatalf("container %d is %v after a power loss", r.Id, r.State)
+		if r.State == dnpb.ContainerState_UNHEALTHY {
+			p.t.Fatalf("container %v after a power loss: got %v, want a healthy state", r.Id, r.State)
+		}
+		if before.closed[r.Id] && r.State != dnpb.ContainerState_CLOSED {
+			p.t.Fatalf("container %v after a power loss: state: got %v, want %v",
+				r.Id, r.State, dnpb.ContainerState_CLOSED)
 		}
 		resp, err := set.List(ctx, &dnpb.ListBlocksRequest{Container: r.Id, Limit: 1000})
 		if err != nil {
@@ -200,8 +204,11 @@ func (p *powerHistory) holds(set *store.Set, before, after facts) map[name][]byt
 		if !known {
 			data, known = after.live[n]
 		}
-		if !known || before.dead[n] {
-			p.t.Fatalf("%v is visible; deleted %t", n, before.dead[n])
+		if !known {
+			p.t.Fatalf("%v is visible, want only blocks that were live (deleted: %v)", n, before.dead[n])
+		}
+		if before.dead[n] {
+			p.t.Fatalf("%v is visible, want it to stay deleted", n)
 		}
 		p.whole(set, n, data)
 		served[n] = data
@@ -211,7 +218,10 @@ func (p *powerHistory) holds(set *store.Set, before, after facts) map[name][]byt
 
 func (p *powerHistory) whole(set *store.Set, n name, data []byte) {
 	got, err := verified(set, n.id(), 0, uint64(len(data)), uint64(crc32c.Sum(data)))
-	if err != nil || !bytes.Equal(got, data) {
-		p.t.Fatalf("%v after a power loss: %d bytes, want %d, %v", n, len(got), len(data), err)
+	if err != nil {
+		p.t.Fatalf("%v after a power loss: got error %v, want none", n, err)
+	}
+	if !bytes.Equal(got, data) {
+		p.t.Fatalf("%v after a power loss: got %d bytes that differ from the %d wanted", n, len(got), len(data))
 	}
 }

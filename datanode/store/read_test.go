@@ -54,11 +54,17 @@ func TestLargeBlockIsReadInOrder(t *testing.T) {
 	fsys.AfterRead(func(op vfstest.Op) { offsets = append(offsets, op.Off) })
 	for off := uint64(0); off < 3<<20; off += 1 << 20 {
 		got, err := verified(s, block(1, 1), off, 1<<20, uint64(crc32c.Sum(data)))
-		if err != nil || !bytes.Equal(got, data[off:][:1<<20]) {
-			t.Fatalf("the chunk at %d is wrong: %v", off, err)
+		if err != nil {
+			t.Fatalf("the chunk at %v: got error %v, want none", off, err)
+		}
+		if !bytes.Equal(got, data[off:][:1<<20]) {
+			t.Fatalf("the chunk at %v: got %d bytes that differ from the %d wanted",
+				off, len(got), len(data[off:][:1<<20]))
 		}
 	}
-	if len(offsets) != 4 || !slices.IsSorted(offsets[1:]) {
-		t.Errorf("the log was read at %v", offsets)
+	if len(offsets) != 4 {
+		t.Errorf("the log was read at %v, want 4 reads", offsets)
+	} else if !slices.IsSorted(offsets[1:]) {
+		t.Errorf("the log was read at %v, want ascending offsets after the first", offsets)
 	}
 }

@@ -65,8 +65,12 @@ func TestContentDigest(t *testing.T) {
 	}
 	must(t, b.Delete(ctx, []*commonpb.BlockID{block(1, 3)}))
 	const want uint64 = 0xd0342fd4b0daf9a5
-	if x, y := reportOf(a, 1).Content, reportOf(b, 1).Content; x != y || x != want {
-		t.Fatalf("%x and %x, want %x", x, y, want)
+	x, y := reportOf(a, 1).Content, reportOf(b, 1).Content
+	if x != y {
+		t.Fatalf("digests: got %x and %x, want them equal", x, y)
+	}
+	if x != want {
+		t.Fatalf("digest: got %x, want %x", x, want)
 	}
 }
 
@@ -113,8 +117,12 @@ func TestRepairBuilds(t *testing.T) {
 		for local := uint64(4); local <= 6; local++ {
 			holds(t, s, block(1, local), nil)
 		}
-		if got := reportOf(s, 1); got.State != dnpb.ContainerState_CLOSED || got.Blocks != 3 {
-			t.Fatalf("%v", got)
+		got := reportOf(s, 1)
+		if got.State != dnpb.ContainerState_CLOSED {
+			t.Fatalf("state: got %v, want %v", got.State, dnpb.ContainerState_CLOSED)
+		}
+		if got.Blocks != 3 {
+			t.Fatalf("blocks: got %v, want 3", got.Blocks)
 		}
 		if err := s.Write(ctx, commitReq(block(1, 9), 0, small, small), small); !errors.Is(err, ozerr.ContainerClosed) {
 			t.Fatalf("a late write: %v", err)
@@ -261,8 +269,11 @@ func TestQuarantine(t *testing.T) {
 			t.Fatalf("digest of %d blocks: got %x, want %x exactly with 3 blocks", blocks, got.Content, digest)
 		}
 		list, err := s.List(ctx, &dnpb.ListBlocksRequest{Container: 1})
-		if err != nil || len(list.Blocks) != int(blocks) {
-			t.Fatalf("%v %v", list, err)
+		if err != nil {
+			t.Fatalf("List: got error %v, want none", err)
+		}
+		if len(list.Blocks) != int(blocks) {
+			t.Fatalf("listed blocks: got %v, want %v", len(list.Blocks), int(blocks))
 		}
 		holds(t, s, block(1, 4), data)
 	}
@@ -341,8 +352,10 @@ func TestCompact(t *testing.T) {
 		}
 	}
 	must(t, s.Delete(ctx, gone))
-	if n, err := compactAll(s); n != 0 || err != nil {
-		t.Fatalf("an open container was compacted: %d %v", n, err)
+	if n, err := compactAll(s); err != nil {
+		t.Fatalf("compaction with an open container: got error %v, want none", err)
+	} else if n != 0 {
+		t.Fatalf("compaction with an open container: bytes freed: got %v, want 0", n)
 	}
 	must(t, s.CloseContainer(ctx, 1))
 	r := begin(t, s, 1)
@@ -351,15 +364,20 @@ func TestCompact(t *testing.T) {
 	must(t, s.Maintain(ctx, time.Now()))
 	before := reportOf(s, 1)
 	rot(t, mem, left[30][100:200])
-	if n, err := compactAll(s); n != 0 || !errors.Is(err, ozerr.ChecksumMismatch) {
-		t.Fatalf("with a bad block: %d %v", n, err)
+	if n, err := compactAll(s); n != 0 {
+		t.Fatalf("with a bad block: bytes freed: got %v, want 0", n)
+	} else if !errors.Is(err, ozerr.ChecksumMismatch) {
+		t.Fatalf("with a bad block: got error %v, want %v", err, ozerr.ChecksumMismatch)
 	}
 	r = begin(t, s, 1)
 	must(t, r.Put(ctx, stored(30, left[30]), source(left[30])))
 	must(t, r.Finish(ctx))
 	freed, err := compactAll(s)
-	if err != nil || freed < 80*3000 {
-		t.Fatalf("%d bytes freed, %v", freed, err)
+	if err != nil {
+		t.Fatalf("compaction: got error %v, want none", err)
+	}
+	if freed < 80*3000 {
+		t.Fatalf("bytes freed: got %v, want at least %v", freed, 80*3000)
 	}
 	check := func(s *store.Set) {
 		t.Helper()
@@ -418,8 +436,10 @@ func TestDamageIsRepairedOnAFullDisk(t *testing.T) {
 		r := begin(t, s, id)
 		must(t, errors.Join(r.Put(ctx, stored(1, data), source(data)), r.Finish(ctx)))
 		holds(t, s, block(id, 1), data)
-		if r.WritesNewLog() != (id == 2) || reportOf(s, id).State != dnpb.ContainerState_CLOSED {
-			t.Errorf("after the repair: %v", reportOf(s, id))
+		if got, want := r.WritesNewLog(), id == 2; got != want {
+			t.Errorf("container %v: WritesNewLog: got %v, want %v", id, got, want)
+		} else if state := reportOf(s, id).State; state != dnpb.ContainerState_CLOSED {
+			t.Errorf("container %v: state after the repair: got %v, want %v", id, state, dnpb.ContainerState_CLOSED)
 		}
 	}
 	r := begin(t, s, 1)

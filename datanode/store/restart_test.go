@@ -183,8 +183,8 @@ func (d soleDisk) duringSync(first, second func() error) {
 		go func() { results <- call() }()
 		synctest.Wait()
 	}
-	if len(results) > 0 {
-		d.t.Error("a call has returned before the sync")
+	if returned := len(results); returned > 0 {
+		d.t.Errorf("calls that have returned before the sync: got %v, want 0", returned)
 	}
 	close(thawed)
 	must(d.t, errors.Join(<-results, <-results))
@@ -402,8 +402,12 @@ func TestTheReportAfterARemovalIsFull(t *testing.T) {
 	d := filledDisk(t)
 	_, before, _ := d.Reports(0)
 	must(t, d.DeleteContainer(ctx, store.LogID{Container: 1}))
-	if reports, _, full := d.Reports(before); !full || len(reports) > 0 {
-		t.Errorf("the report has %v, and is full: %t", reports, full)
+	reports, _, full := d.Reports(before)
+	if !full {
+		t.Error("got a partial report, want a full one")
+	}
+	if len(reports) > 0 {
+		t.Errorf("reports: got %v, want none", reports)
 	}
 }
 

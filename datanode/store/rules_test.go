@@ -110,8 +110,11 @@ func holds(t *testing.T, s *store.Set, id *commonpb.BlockID, want []byte) {
 		}
 		return
 	}
-	if err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("got %d bytes, want %d: %v", len(got), len(want), err)
+	if err != nil {
+		t.Fatalf("reading the block: got error %v, want none", err)
+	}
+	if !bytes.Equal(got, want) {
+		t.Fatalf("reading the block: got %d bytes that differ from the %d wanted", len(got), len(want))
 	}
 }
 
@@ -202,14 +205,20 @@ func TestClosedContainer(t *testing.T) {
 	if err := s.Delete(ctx, []*commonpb.BlockID{block(1, 1)}); err != nil {
 		t.Fatal(err)
 	}
-	if names, err := mem.List("/d1/containers"); err != nil || len(names) > 2 {
-		t.Fatalf("an empty closed container is still there: %q %v", names, err)
+	if names, err := mem.List("/d1/containers"); err != nil {
+		t.Fatalf("List: got error %v, want none", err)
+	} else if len(names) > 2 {
+		t.Fatalf("an empty closed container is still there: got %q, want at most 2 names", names)
 	}
-	if r, _, full := s.Reports(1 << 40); full || len(r) != 0 {
-		t.Fatalf("reports %v", r)
+	if r, _, full := s.Reports(1 << 40); full {
+		t.Fatal("got a full report, want a partial one")
+	} else if len(r) != 0 {
+		t.Fatalf("reports: got %v, want none", r)
 	}
-	if r, _, full := s.Reports(1); !full || len(r) != 0 {
-		t.Fatalf("a removal should make the report full: %v", r)
+	if r, _, full := s.Reports(1); !full {
+		t.Fatal("after a removal: got a partial report, want a full one")
+	} else if len(r) != 0 {
+		t.Fatalf("after a removal: reports: got %v, want none", r)
 	}
 	if err := write(block(1, 5)); !errors.Is(err, ozerr.ContainerClosed) {
 		t.Fatalf("a removed container came back: %v", err)
@@ -372,8 +381,12 @@ func TestFailedDisk(t *testing.T) {
 	for c := uint64(30); c < 40; c++ {
 		must(t, s.Write(ctx, commitReq(block(c, 1), 0, data, data), data))
 	}
-	if d := s.Disks(); !d[0].Failed || d[1].Failed {
-		t.Fatalf("disks %v", d)
+	d := s.Disks()
+	if !d[0].Failed {
+		t.Fatalf("disk 0: got %v, want it failed", d[0])
+	}
+	if d[1].Failed {
+		t.Fatalf("disk 1: got %v, want it not failed", d[1])
 	}
 }
 
@@ -420,8 +433,10 @@ func TestConcurrent(t *testing.T) {
 				inner.Go(func() {
 					for range 3 {
 						got, err := verified(s, id, 0, uint64(len(data)), uint64(commitReq(id, 0, nil, data).BlockCrc32C))
-						if err != nil && !errors.Is(err, ozerr.BlockNotFound) || err == nil && !bytes.Equal(got, data) {
-							t.Errorf("%v: %v", id, err)
+						if err != nil && !errors.Is(err, ozerr.BlockNotFound) {
+							t.Errorf("%v: got error %v, want none or %v", id, err, ozerr.BlockNotFound)
+						} else if err == nil && !bytes.Equal(got, data) {
+							t.Errorf("%v: got %d bytes that differ from the %d wanted", id, len(got), len(data))
 						}
 					}
 				})

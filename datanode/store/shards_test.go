@@ -41,8 +41,10 @@ func TestATrailerReplacesTheLastCell(t *testing.T) {
 	s = openOn(t, store.Disk{Dir: "/d", FS: killed})
 	defer s.Close(ctx)
 	req := &dnpb.ReadRequest{Block: block(1, 1), Shard: shard, Length: 2 * unit}
-	if _, got, err := read(ctx, s, req); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%d bytes, %v", len(got), err)
+	if _, got, err := read(ctx, s, req); err != nil {
+		t.Errorf("reading the shard: got error %v, want none", err)
+	} else if !bytes.Equal(got, want) {
+		t.Errorf("reading the shard: got %d bytes that differ from the %d wanted", len(got), len(want))
 	}
 	if _, _, err := read(ctx, s, &dnpb.ReadRequest{Block: block(1, 1)}); !errors.Is(err, ozerr.ContainerNotFound) {
 		t.Errorf("the shard answers as a replica: %v", err)

@@ -48,8 +48,10 @@ func TestReadErrorAtAStartHidesNoBlock(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err := d.listed(); err == nil || !errors.Is(d.readErr(802), ozerr.DiskFailed) {
-			t.Errorf("the listing ends with %v, and a read with %v", err, d.readErr(802))
+		if _, err := d.listed(); err == nil {
+			t.Error("the listing: got no error, want one")
+		} else if err := d.readErr(802); !errors.Is(err, ozerr.DiskFailed) {
+			t.Errorf("reading block 802: got error %v, want %v", err, ozerr.DiskFailed)
 		}
 		next := d.on(d.mem.Kill())
 		next.check()

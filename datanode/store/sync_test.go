@@ -94,7 +94,8 @@ func TestCommitDuringASyncWaitsForTheNext(t *testing.T) {
 	})
 	write(2)
 	late.Wait()
-	if syncs.Load() < 2 {
-		t.Error("a block was acknowledged after a sync that had begun before the block was written")
+	if got := syncs.Load(); got < 2 {
+		t.Errorf("got %v syncs, want at least 2: a block was acknowledged after a sync that began before its write",
+			got)
 	}
 }

@@ -74,15 +74,21 @@ func TestScrub(t *testing.T) {
 			}
 			break
 		}
-		if !errors.Is(err, errEnough) || passes > 100 {
-			t.Fatal(err)
+		if !errors.Is(err, errEnough) {
+			t.Fatalf("the pass: got error %v, want %v", err, errEnough)
+		}
+		if passes > 100 {
+			t.Fatalf("passes: got %v, want at most 100", passes)
 		}
 		must(t, s.Close(ctx))
 		mem = mem.Kill()
 		s = scrubbed(t, mem, bad)
 	}
-	if passes < 3 || fmt.Sprint(bad) != fmt.Sprint(map[uint64]bool{7: true, 20: true, 33: true}) {
-		t.Fatalf("in %d passes: %v", passes, bad)
+	if passes < 3 {
+		t.Fatalf("passes: got %v, want at least 3", passes)
+	}
+	if fmt.Sprint(bad) != fmt.Sprint(map[uint64]bool{7: true, 20: true, 33: true}) {
+		t.Fatalf("bad blocks: got %v, want 7, 20 and 33", bad)
 	}
 	if isUnhealthy(s) {
 		t.Fatal("a container is unhealthy for one bad payload")
@@ -123,8 +129,10 @@ func TestScrubInFileOrder(t *testing.T) {
 	}
 	rot(t, mem, bytesFor(1, 3*unit)[100:190])
 	must(t, s.Scrubber("/d1", unbounded).Pass(ctx))
-	if len(bad) != 1 || !bad[1] {
-		t.Errorf("found %v, want block 1", bad)
+	if len(bad) != 1 {
+		t.Errorf("bad blocks: got %v, want exactly one", bad)
+	} else if !bad[1] {
+		t.Errorf("bad blocks: got %v, want block 1", bad)
 	}
 }
 
@@ -252,8 +260,12 @@ func TestTwoDisks(t *testing.T) {
 		s = open(d1, d2)
 		holds(t, s, block(1, 1), data)
 		holds(t, s, block(1, 2), nil)
-		if got := reportOf(s, 1); got.State != dnpb.ContainerState_CLOSED || !aside() {
-			t.Fatalf("%v, aside: %t", got, aside())
+		got := reportOf(s, 1)
+		if got.State != dnpb.ContainerState_CLOSED {
+			t.Fatalf("state: got %v, want %v", got.State, dnpb.ContainerState_CLOSED)
+		}
+		if !aside() {
+			t.Fatal("set aside: got false, want true")
 		}
 		must(t, s.Close(ctx))
 	}
@@ -353,8 +365,10 @@ func TestDeletedLogsOfAnUnmountedDisk(t *testing.T) {
 	must(t, os.Rename(dir, dir+".away"))
 	refusesWrite(t, s, block(1, 2))
 	_ = s.Maintain(ctx, time.Now()) // it may say so
-	if _, err := os.Stat(dir); err == nil || len(s.CheckRequests()) == 0 {
-		t.Errorf("the folder: %v; %d checks were requested", err, len(s.CheckRequests()))
+	if _, err := os.Stat(dir); err == nil {
+		t.Error("the folder exists again, want it to stay away")
+	} else if len(s.CheckRequests()) == 0 {
+		t.Error("requested checks: got 0, want at least 1")
 	}
 }
 

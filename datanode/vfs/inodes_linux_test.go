@@ -23,12 +23,14 @@ func TestNoInodes(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	if u, err := (Disk{}).Usage(dir); err != nil || u.NoInodes {
-		t.Errorf("an empty disk: %+v, %v", u, err)
+	if u, err := (Disk{}).Usage(dir); err != nil {
+		t.Errorf("an empty disk: got error %v, want none", err)
+	} else if u.NoInodes {
+		t.Errorf("an empty disk: got %+v, want NoInodes to be false", u)
 	}
 	for i := 0; os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), nil, 0o600) == nil; i++ {
 		if i > 8 {
-			t.Fatal("the disk takes more files than it has inodes")
+			t.Fatalf("the disk takes more files than it has inodes: got %v, want at most 9", i+1)
 		}
 	}
 	switch u, err := (Disk{}).Usage(dir); {

@@ -84,8 +84,13 @@ func (p *photos) check(endpoint string) {
 			}
 			body, err := s3.GetObject(p.t.Context(), "photos", o.Key, get)
 			check(p.t, err)
-			if got, err := io.ReadAll(body); err != nil || !bytes.Equal(got, whole[from:]) {
-				p.t.Fatalf("%s from byte %d: %d of %d bytes, %v", o.Key, from, len(got), len(whole), err)
+			got, err := io.ReadAll(body)
+			if err != nil {
+				p.t.Fatalf("%v from byte %v: got error %v, want none", o.Key, from, err)
+			}
+			if !bytes.Equal(got, whole[from:]) {
+				p.t.Fatalf("%v from byte %v: got %d bytes that differ from the %d wanted",
+					o.Key, from, len(got), len(whole[from:]))
 			}
 		}
 	}
@@ -147,8 +152,11 @@ func TestFireOnOneMachine(t *testing.T) {
 	store, admin = start("trial", "mini.backup.from="+usb)
 	p.check(store.Endpoint)
 	admin.AwaitStatus("This is a trial restore", "not copied to the disks")
-	if out, err := admin.Try("admin ok-to-stop " + dir + "/trial"); err == nil || !strings.Contains(out, "backup in "+usb) {
-		t.Errorf("the answer does not count the repository, which is on the same disk: %s", out)
+	if out, err := admin.Try("admin ok-to-stop " + dir + "/trial"); err == nil {
+		t.Errorf("ok-to-stop with the repository on the same disk: got no error, want one\n%v", out)
+	} else if !strings.Contains(out, "backup in "+usb) {
+		t.Errorf("the answer must count the repository on the same disk: got %q, want it to contain %q",
+			out, "backup in "+usb)
 	}
 	check(t, store.Stop())
 	offline.Refuses("server --address 127.0.0.1:0 "+dir+"/trial", "set MINIO_ROOT_USER")
@@ -274,12 +282,18 @@ func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
 		s3, err := minio.New(strings.TrimPrefix(store.Endpoint, "http://"), &minio.Options{})
 		check(t, err)
 		_, err = s3.GetBucketReplicationMetricsV2(t.Context(), "photos") // as "mc replicate status" does
-		if (err == nil) != (status != "") || (err != nil && !strings.Contains(err.Error(), advice)) {
-			t.Errorf("MinIO's metrics: %v", err)
+		if (err == nil) != (status != "") {
+			t.Errorf("MinIO's metrics: got error %v, want success: %v", err, status != "")
+		} else if err != nil && !strings.Contains(err.Error(), advice) {
+			t.Errorf("MinIO's metrics: got error %q, want it to contain %q", err, advice)
 		}
 		got := send("HEAD", store, "/photos/key").Header.Get("X-Amz-Replication-Status")
-		if code := send("HEAD", other, "/copies/key").Status; got != status || code != there {
-			t.Errorf("the status is %q, and the replica answers with %d", got, code)
+		code := send("HEAD", other, "/copies/key").Status
+		if got != status {
+			t.Errorf("replication status: got %q, want %q", got, status)
+		}
+		if code != there {
+			t.Errorf("HTTP status of the replica: got %v, want %v", code, there)
 		}
 	}
 	want("", http.StatusNotFound)
@@ -355,8 +369,8 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 
 	put(path.Dir(point)) // The backup goes on, and says what is wrong.
 	admin.Refuses("backup run --without-keys "+repository, "has the name of a folder")
-	if newest("points/") <= point {
-		t.Error("no point was added")
+	if got := newest("points/"); got <= point {
+		t.Errorf("no point was added: the newest is %v, want one after %v", got, point)
 	}
 	admin.Run("backup restore --incomplete "+repository+" "+dir+"/new", "2 versions")
 }
@@ -506,12 +520,16 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 		cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY="+p.secret)
 		return cmd.CombinedOutput()
 	}
-	if out, err := restore(); err == nil || !bytes.Contains(out, []byte("bucket photos exists")) {
-		t.Fatalf("while the bucket exists: %v: %s", err, out)
+	if out, err := restore(); err == nil {
+		t.Fatalf("while the bucket exists: got no error, want one\n%s", out)
+	} else if !bytes.Contains(out, []byte("bucket photos exists")) {
+		t.Fatalf("while the bucket exists: output: got %q, want it to contain %q", out, "bucket photos exists")
 	}
 	admin.Run("sh bucket delete -r -y /s3v/photos")
-	if out, err := restore(); err != nil || !bytes.Contains(out, []byte("the undo window")) {
-		t.Fatalf("%v: %s", err, out)
+	if out, err := restore(); err != nil {
+		t.Fatalf("restore: got error %v, want none\n%s", err, out)
+	} else if !bytes.Contains(out, []byte("the undo window")) {
+		t.Fatalf("restore: output: got %q, want it to contain %q", out, "the undo window")
 	}
 	policy, err := p.client(store.Endpoint).GetBucketPolicy(t.Context(), "photos")
 	if !strings.Contains(policy, "Deny") {
@@ -699,7 +717,9 @@ func TestRestoredStoreNeedsVaultIfItsObjectsDo(t *testing.T) {
 	store = harness.StartServer(t, dir+"/new", append(from, withVault...)...)
 	admin = store.Admin(t)
 	admin.Run("backup wait")
-	if out, err := admin.Try("admin status"); err != nil || !strings.Contains(out, "none has passed yet") {
-		t.Errorf("only the original has passed a check: %v\n%s", err, out)
+	if out, err := admin.Try("admin status"); err != nil {
+		t.Errorf("admin status: got error %v, want none\n%v", err, out)
+	} else if !strings.Contains(out, "none has passed yet") {
+		t.Errorf("only the original has passed a check: got %q, want it to contain %q", out, "none has passed yet")
 	}
 }

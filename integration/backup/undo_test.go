@@ -212,8 +212,10 @@ func TestUndoOfResticPrune(t *testing.T) {
 	undo := exec.CommandContext(t.Context(), filepath.Join(harness.Programs(t), "ozone"), "undo", "backups", "-y",
 		"--om", l.OMAddress)
 	undo.Stdin = strings.NewReader("1\n")
-	if out, err := undo.CombinedOutput(); err != nil || !strings.Contains(string(out), "Restored") {
-		t.Fatalf("%v\n%s", err, out)
+	if out, err := undo.CombinedOutput(); err != nil {
+		t.Fatalf("undo: got error %v, want none\n%s", err, out)
+	} else if !strings.Contains(string(out), "Restored") {
+		t.Fatalf("undo: output: got %q, want it to contain %q", out, "Restored")
 	}
 	restic("backup", files)
 	restic("check", "--read-data")

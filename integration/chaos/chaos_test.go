@@ -69,11 +69,19 @@ func TestContent(t *testing.T) {
 	a, b := writer{1, 2}, writer{1, 3}
 	for v := 1; v < 300; v++ {
 		x := a.content(v)
-		if len(x) != a.length(v) || string(x) != string(a.content(v)) {
-			t.Fatalf("version %d is not always the same", v)
+		if len(x) != a.length(v) {
+			t.Fatalf("version %v: length: got %v, want %v", v, len(x), a.length(v))
 		}
-		if len(x) > 64 && (string(x) == string(b.content(v)) || string(x) == string(a.content(v+1))) {
-			t.Fatalf("version %d is like another", v)
+		if string(x) != string(a.content(v)) {
+			t.Fatalf("version %v: got different content from two calls, want the same", v)
+		}
+		if len(x) > 64 {
+			if string(x) == string(b.content(v)) {
+				t.Fatalf("version %v equals that of another writer, want them to differ", v)
+			}
+			if string(x) == string(a.content(v+1)) {
+				t.Fatalf("version %v equals the next version, want them to differ", v)
+			}
 		}
 	}
 }

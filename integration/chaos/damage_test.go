@@ -320,8 +320,14 @@ func (w *damageWorld) damageOM() string {
 		if err == nil {
 			break
 		}
-		if _, ended := victim.Ended(); !ended || restarts == maxRestarts {
-			w.t.Fatalf("%s: %s does not come back: %v\n%s", what, victim.Name, err, victim.Tail(4<<10))
+		_, ended := victim.Ended()
+		if !ended {
+			w.t.Fatalf("%v: %v runs but is not ready, want it back: %v\n%s",
+				what, victim.Name, err, victim.Tail(4<<10))
+		}
+		if restarts == maxRestarts {
+			w.t.Fatalf("%v: %v still ends after %v restarts, want it back: %v\n%s",
+				what, victim.Name, restarts, err, victim.Tail(4<<10))
 		}
 		victim.Kill()
 		w.outcomes["om that ended itself and was started again"]++

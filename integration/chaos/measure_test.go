@@ -123,8 +123,11 @@ func TestDatanodeStalls(t *testing.T) {
 			if limit := silence + bound(2*time.Second, 9*time.Second); l.write > limit {
 				t.Errorf("a write took %v, at most %v", l.write, limit)
 			}
-			if l.reads == 0 || l.writes == 0 {
-				t.Errorf("%d reads and %d writes are no load", l.reads, l.writes)
+			if l.reads == 0 {
+				t.Error("no load: reads: got 0, want at least 1")
+			}
+			if l.writes == 0 {
+				t.Error("no load: writes: got 0, want at least 1")
 			}
 			if victim.Running() {
 				if err := victim.Thaw(); err != nil {
@@ -211,8 +214,10 @@ func TestDatanodeLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("FIGURE datanode lost for good: %d MiB in %d blocks at full redundancy after %v", found.bytes>>20, found.blocks, took.Round(time.Millisecond))
-	if why := found.complete(); why != "" || found.blocks == 0 {
-		t.Errorf("%d blocks: %s", found.blocks, why)
+	if why := found.complete(); why != "" {
+		t.Errorf("got incomplete redundancy of %v blocks, want it complete: %v", found.blocks, why)
+	} else if found.blocks == 0 {
+		t.Error("blocks: got 0, want at least 1")
 	}
 }
 

@@ -41,15 +41,23 @@ func TestBadReplicaIsReplaced(t *testing.T) {
 	}
 	t.Run("read", func(t *testing.T) {
 		flipIn(t, filepath.Join(dir, victim.Name), body[2_000_000:2_000_100])
-		if why, err := st.redundant(t.Context()); err != nil || why == "" {
-			t.Fatalf("no read detects the damage: %v", err)
+		why, err := st.redundant(t.Context())
+		if err != nil {
+			t.Fatalf("checking the redundancy: got error %v, want none", err)
+		}
+		if why == "" {
+			t.Fatal("got full redundancy, want a read to detect the damage")
 		}
 		began := time.Now()
 		wait(t, "a bad block is replaced", func(ctx context.Context) (string, error) {
 			at := time.Now()
 			a := s.do(ctx, 0, request{method: http.MethodGet, path: objectPath("damaged")})
-			if !a.OK() || !bytes.Equal(a.Body, body) {
-				t.Fatalf("beside two good replicas: %v", a)
+			if !a.OK() {
+				t.Fatalf("GET beside two good replicas: got %v, want success", a)
+			}
+			if !bytes.Equal(a.Body, body) {
+				t.Fatalf("GET beside two good replicas: got %d bytes that differ from the %d wanted",
+					len(a.Body), len(body))
 			}
 			if took := time.Since(at); took > 5*time.Second {
 				t.Errorf("the read took %v", took)
@@ -204,7 +212,10 @@ func readSlowly(t *testing.T, s *s3, key string, want []byte) *slowReader {
 func (r *slowReader) rest(t *testing.T) {
 	t.Helper()
 	got, err := io.ReadAll(r.body)
-	if err != nil || !bytes.Equal(got, r.want) {
-		t.Errorf("the reader of what was %s has %d bytes of the last %d: %v", r.key, len(got), len(r.want), err)
+	if err != nil {
+		t.Errorf("the rest for the reader of what was %v: got error %v, want none", r.key, err)
+	} else if !bytes.Equal(got, r.want) {
+		t.Errorf("the rest for the reader of what was %v: got %d bytes that differ from the %d wanted",
+			r.key, len(got), len(r.want))
 	}
 }

@@ -86,8 +86,10 @@ func TestSpaceComesBack(t *testing.T) {
 		t.Errorf("%d bytes were written, and %d are on the disks now", written, after)
 	}
 	for i := range 6 {
-		if a := s.do(t.Context(), 0, request{method: http.MethodGet, path: objectPath(fmt.Sprint("kept", i))}); !a.OK() || !bytes.Equal(a.Body, noise(3_000_000)) {
-			t.Errorf("what was kept is %v", a)
+		if a := s.do(t.Context(), 0, request{method: http.MethodGet, path: objectPath(fmt.Sprint("kept", i))}); !a.OK() {
+			t.Errorf("GET kept%v: got %v, want success", i, a)
+		} else if want := noise(3_000_000); !bytes.Equal(a.Body, want) {
+			t.Errorf("GET kept%v: got %d bytes that differ from the %d wanted", i, len(a.Body), len(want))
 		}
 	}
 }
@@ -186,8 +188,11 @@ func halfPut(t *testing.T, s *s3, gateway int, path string, size int64, then fun
 func onDisk(t *testing.T, dir string) (n int64) {
 	t.Helper()
 	nodes, err := filepath.Glob(filepath.Join(dir, "datanode*", "containers"))
-	if err != nil || len(nodes) == 0 {
-		t.Fatal(nodes, err)
+	if err != nil {
+		t.Fatalf("container folders in %v: got error %v, want none", dir, err)
+	}
+	if len(nodes) == 0 {
+		t.Fatalf("container folders in %v: got 0, want at least 1", dir)
 	}
 	for _, node := range nodes {
 		_ = filepath.WalkDir(node, func(path string, _ fs.DirEntry, err error) error {

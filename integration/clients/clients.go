@@ -144,8 +144,10 @@ func sameTrees(t *testing.T, a, b string) {
 	t.Helper()
 	ta, tb := tree(t, a), tree(t, b)
 	for name, sum := range ta {
-		if other, ok := tb[name]; !ok || other != sum {
-			t.Errorf("%s: missing or different in the copy", name)
+		if other, ok := tb[name]; !ok {
+			t.Errorf("%v: missing in the copy, want it there", name)
+		} else if other != sum {
+			t.Errorf("%v: checksum of the copy: got %x, want %x", name, other, sum)
 		}
 	}
 	if len(ta) != len(tb) {

@@ -52,8 +52,11 @@ func minioGo(t *testing.T, ep Endpoint, trailing bool) {
 		}
 		st, err := c.StatObject(ctx, bucket, "dir/o", minio.StatObjectOptions{})
 		must(err)
-		if st.ETag != info.ETag || st.UserMetadata["Color"] != "blue" {
-			t.Fatalf("stat: %+v", st)
+		if st.ETag != info.ETag {
+			t.Fatalf("stat: ETag: got %v, want %v", st.ETag, info.ETag)
+		}
+		if st.UserMetadata["Color"] != "blue" {
+			t.Fatalf("stat: color in the metadata: got %q, want %q", st.UserMetadata["Color"], "blue")
 		}
 	}
 	// The length is unknown, so the body is sent in chunks.
@@ -76,8 +79,11 @@ func minioGo(t *testing.T, ep Endpoint, trailing bool) {
 	n, err := io.Copy(io.Discard, resp.Body)
 	must(err)
 	_ = resp.Body.Close()
-	if resp.StatusCode != 200 || n != 7<<20 {
-		t.Fatalf("presigned: %d, %d bytes", resp.StatusCode, n)
+	if resp.StatusCode != 200 {
+		t.Fatalf("presigned: status: got %v, want 200", resp.StatusCode)
+	}
+	if n != 7<<20 {
+		t.Fatalf("presigned: bytes: got %v, want %v", n, 7<<20)
 	}
 	objects := c.ListObjects(ctx, bucket, minio.ListObjectsOptions{Recursive: true})
 	for e := range c.RemoveObjects(ctx, bucket, objects, minio.RemoveObjectsOptions{}) {

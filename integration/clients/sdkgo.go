@@ -73,8 +73,11 @@ func SDKGo(t *testing.T, ep Endpoint) {
 
 	var apiErr smithy.APIError
 	_, err = c.PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: aws.String("big"), Body: bytes.NewReader(body), IfNoneMatch: aws.String("*")})
-	if !errors.As(err, &apiErr) || apiErr.ErrorCode() != "PreconditionFailed" {
-		t.Fatalf("If-None-Match on an existing key: %v", err)
+	if !errors.As(err, &apiErr) {
+		t.Fatalf("If-None-Match on an existing key: got %v, want an API error", err)
+	}
+	if apiErr.ErrorCode() != "PreconditionFailed" {
+		t.Fatalf("If-None-Match on an existing key: code: got %q, want %q", apiErr.ErrorCode(), "PreconditionFailed")
 	}
 	_, err = c.GetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: aws.String("nothing")})
 	if nsk := (*types.NoSuchKey)(nil); !errors.As(err, &nsk) {
@@ -88,8 +91,11 @@ func SDKGo(t *testing.T, ep Endpoint) {
 	got, err := io.ReadAll(resp.Body)
 	must(err)
 	_ = resp.Body.Close()
-	if resp.StatusCode != 200 || !bytes.Equal(got, big) {
-		t.Fatalf("presigned GET: %d, %d bytes", resp.StatusCode, len(got))
+	if resp.StatusCode != 200 {
+		t.Fatalf("presigned GET: status: got %v, want 200", resp.StatusCode)
+	}
+	if !bytes.Equal(got, big) {
+		t.Fatalf("presigned GET: got %d bytes that differ from the %d wanted", len(got), len(big))
 	}
 
 	var ids []types.ObjectIdentifier
@@ -106,8 +112,11 @@ func SDKGo(t *testing.T, ep Endpoint) {
 	}
 	del, err := c.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: bucket, Delete: &types.Delete{Objects: ids}})
 	must(err)
-	if len(del.Deleted) != len(ids) || len(del.Errors) != 0 {
-		t.Fatalf("multi-delete: %d deleted, errors %v", len(del.Deleted), del.Errors)
+	if len(del.Deleted) != len(ids) {
+		t.Fatalf("multi-delete: got %v deleted keys, want %v (errors: %v)", len(del.Deleted), len(ids), del.Errors)
+	}
+	if len(del.Errors) != 0 {
+		t.Fatalf("multi-delete: got errors %v, want none", del.Errors)
 	}
 	_, err = c.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: bucket})
 	must(err)

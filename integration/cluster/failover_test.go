@@ -73,8 +73,13 @@ func TestFailOver(t *testing.T) {
 			p50, worst := took[len(took)/2], took[len(took)-1]
 			p99 := took[(len(took)*99+99)/100-1] // of 100 the 99th
 			t.Logf("leader %s → next acknowledged write: p50 %v, p99 %v, worst %v of %d: %v", way.name, p50, p99, worst, len(took), took)
-			if len(took) >= 20 && (p50 > failOverP50 || p99 > failOverP99) {
-				t.Errorf("more than %v and %v", failOverP50, failOverP99)
+			if len(took) >= 20 {
+				if p50 > failOverP50 {
+					t.Errorf("p50: got %v, want at most %v", p50, failOverP50)
+				}
+				if p99 > failOverP99 {
+					t.Errorf("p99: got %v, want at most %v", p99, failOverP99)
+				}
 			}
 		})
 	}

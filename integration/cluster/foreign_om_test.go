@@ -38,8 +38,10 @@ func TestOMOfAnotherCluster(t *testing.T) {
 	check(t, om.Stop())
 	om.Args = settings
 	check(t, om.Start())
-	if err := om.WaitReady(t.Context()); err == nil || !strings.Contains(err.Error(), "it ended") {
-		t.Errorf("with the metadata of another cluster: %v", err)
+	if err := om.WaitReady(t.Context()); err == nil {
+		t.Error("with the metadata of another cluster: got no error, want one")
+	} else if !strings.Contains(err.Error(), "it ended") {
+		t.Errorf("with the metadata of another cluster: got error %q, want it to contain %q", err, "it ended")
 	}
 	if tail := om.Tail(2 << 10); !strings.Contains(tail, "but om2 and om3 belong to cluster CID-") {
 		t.Errorf("it says:\n%s", tail)

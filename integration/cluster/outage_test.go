@@ -71,8 +71,10 @@ func TestOutage(t *testing.T) {
 		}
 		began := time.Now()
 		status, err := s3.Put("/outage/none", body)
-		if err != nil || status != http.StatusServiceUnavailable {
-			t.Errorf("PUT: status %d, %v; want 503", status, err)
+		if err != nil {
+			t.Errorf("PUT: got error %v, want none", err)
+		} else if status != http.StatusServiceUnavailable {
+			t.Errorf("PUT: status: got %v, want %v", status, http.StatusServiceUnavailable)
 		}
 		if took := time.Since(began); took > outageBound {
 			t.Errorf("PUT took %v to say so", took)
@@ -88,8 +90,10 @@ func TestOutage(t *testing.T) {
 			dn.MustStart(t)
 		}
 		recovered(t, s3, body)
-		if status, _, err := s3.Get("/outage/none"); err != nil || status != http.StatusNotFound {
-			t.Errorf("the failed PUT left something: status %d, %v", status, err)
+		if status, _, err := s3.Get("/outage/none"); err != nil {
+			t.Errorf("GET after the failed PUT: got error %v, want none", err)
+		} else if status != http.StatusNotFound {
+			t.Errorf("the failed PUT left something: status: got %v, want %v", status, http.StatusNotFound)
 		}
 	})
 	t.Run("everything stopped in peace", func(t *testing.T) {
@@ -116,8 +120,10 @@ func unavailable(t *testing.T, s3 *s3raw.Client, name string) {
 		both.Go(func() {
 			began := time.Now()
 			status, err := do()
-			if err != nil || status != http.StatusServiceUnavailable {
-				t.Errorf("%s: status %d, %v; want 503", method, status, err)
+			if err != nil {
+				t.Errorf("%v: got error %v, want none", method, err)
+			} else if status != http.StatusServiceUnavailable {
+				t.Errorf("%v: status: got %v, want %v", method, status, http.StatusServiceUnavailable)
 			}
 			if took := time.Since(began); took > outageBound {
 				t.Errorf("%s took %v to say so", method, took)

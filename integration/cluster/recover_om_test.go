@@ -81,8 +81,10 @@ func TestEveryOMIsLost(t *testing.T) {
 	s3 := s3raw.New(c.Endpoint)
 	body := bytes.Repeat([]byte("restored"), 5000)
 	s3.MustPut(t, "/restored", nil)
-	if out, err := adminOM(t, c, "backup", backups); err != nil || !strings.Contains(out, "verified") {
-		t.Fatalf("backup: %v\n%s", err, out)
+	if out, err := adminOM(t, c, "backup", backups); err != nil {
+		t.Fatalf("backup: got error %v, want none\n%v", err, out)
+	} else if !strings.Contains(out, "verified") {
+		t.Fatalf("backup: output: got %q, want it to contain %q", out, "verified")
 	}
 	s3.MustPut(t, "/restored/unknown", body) // in a container that the backup does not know
 	for _, om := range c.OMs {
@@ -102,8 +104,10 @@ func TestEveryOMIsLost(t *testing.T) {
 		om.MustStart(t)
 	}
 	waitVoters(t, c, 3)
-	if status, err := s3.Put("/restored/new-0", body); err != nil || status != http.StatusOK && status != http.StatusServiceUnavailable {
-		t.Errorf("the first PUT: status %d, %v", status, err) // 503 is repeated by every SDK
+	if status, err := s3.Put("/restored/new-0", body); err != nil {
+		t.Errorf("the first PUT: got error %v, want none", err)
+	} else if status != http.StatusOK && status != http.StatusServiceUnavailable {
+		t.Errorf("the first PUT: got status %v, want 200, or 503, which every SDK retries", status)
 	}
 	for i := range 20 {
 		s3.MustPut(t, fmt.Sprintf("/restored/new-%d", i), body)
@@ -111,8 +115,10 @@ func TestEveryOMIsLost(t *testing.T) {
 	for i := range 20 {
 		s3.MustGet(t, fmt.Sprintf("/restored/new-%d", i), body)
 	}
-	if status, _, err := s3.Get("/restored/unknown"); err != nil || status != http.StatusNotFound {
-		t.Errorf("an object that the backup does not know: status %d, %v", status, err)
+	if status, _, err := s3.Get("/restored/unknown"); err != nil {
+		t.Errorf("an object that the backup does not know: got error %v, want none", err)
+	} else if status != http.StatusNotFound {
+		t.Errorf("an object that the backup does not know: status: got %v, want %v", status, http.StatusNotFound)
 	}
 	c.Admin(t).AwaitPassedCheck()
 }
@@ -122,8 +128,12 @@ func adopt(t *testing.T, c *harness.Store) {
 	t.Helper()
 	_, err := c.WaitLeader(t.Context())
 	check(t, err)
-	if out, err := adminOM(t, c, "adopt", "--discard-newer"); err != nil || !strings.Contains(out, "Adopted 3 datanodes") {
-		t.Fatalf("adopt: %v\n%s", err, out)
+	out, err := adminOM(t, c, "adopt", "--discard-newer")
+	if err != nil {
+		t.Fatalf("adopt: got error %v, want none\n%v", err, out)
+	}
+	if !strings.Contains(out, "Adopted 3 datanodes") {
+		t.Fatalf("adopt: output: got %q, want it to contain %q", out, "Adopted 3 datanodes")
 	}
 }
 

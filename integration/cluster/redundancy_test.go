@@ -45,8 +45,10 @@ func TestRedundancy(t *testing.T) {
 		s3.MustGet(t, name, body)
 	}
 	var list []struct{ ID, OpState string }
-	if err := json.Unmarshal([]byte(admin("datanode", "list", "--node-state", "HEALTHY", "--json")), &list); err != nil || len(list) != 4 {
-		t.Fatalf("%v, %v", list, err)
+	if err := json.Unmarshal([]byte(admin("datanode", "list", "--node-state", "HEALTHY", "--json")), &list); err != nil {
+		t.Fatalf("decoding the list: got error %v, want none", err)
+	} else if len(list) != 4 {
+		t.Fatalf("healthy datanodes: got %v, want 4", list)
 	}
 	leaver := list[0].ID
 	admin("datanode", "decommission", leaver)

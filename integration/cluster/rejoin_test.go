@@ -70,8 +70,10 @@ func TestLostAndDamagedOM(t *testing.T) {
 	own := filepath.Join(dir, c.OMs[0].Name)
 	check(t, scribbleLog(own))
 	check(t, c.OMs[0].Start())
-	if err := c.OMs[0].WaitReady(t.Context()); err == nil || !strings.Contains(err.Error(), "it ended") {
-		t.Errorf("an om with damage, alone: %v", err)
+	if err := c.OMs[0].WaitReady(t.Context()); err == nil {
+		t.Error("an om with damage, alone: got no error, want one")
+	} else if !strings.Contains(err.Error(), "it ended") {
+		t.Errorf("an om with damage, alone: got error %q, want it to contain %q", err, "it ended")
 	}
 	if tail := c.OMs[0].Tail(2 << 10); !strings.Contains(tail, "no leader of the other metadata servers was found") {
 		t.Errorf("it says:\n%s", tail)

@@ -81,8 +81,10 @@ func (l *rollingLoad) run(ctx context.Context, worker int) {
 		}
 		l.acknowledged(name, body)
 		status, got := l.do(worker+i+1, func(s3 *s3raw.Client) (int, []byte, error) { return s3.Get(name) })
-		if status != http.StatusOK || !bytes.Equal(got, body) {
-			l.t.Errorf("GET %s: status %d, %d bytes of %d", name, status, len(got), len(body))
+		if status != http.StatusOK {
+			l.t.Errorf("GET %v: status: got %v, want %v", name, status, http.StatusOK)
+		} else if !bytes.Equal(got, body) {
+			l.t.Errorf("GET %v: got %d bytes that differ from the %d wanted", name, len(got), len(body))
 		}
 	}
 }

@@ -199,8 +199,12 @@ func (m *serverMachine) readAll() {
 	for name, want := range m.objects {
 		object, err := m.s3().GetObject(m.t.Context(), "bucket", name[0], minio.GetObjectOptions{VersionID: name[1]})
 		check(m.t, err)
-		if got, err := io.ReadAll(object); err != nil || !bytes.Equal(got, want) {
-			m.t.Fatalf("%s has %d other bytes for %s: %v", m.Name, len(got), name, err)
+		got, err := io.ReadAll(object)
+		if err != nil {
+			m.t.Fatalf("%v on %v: got error %v, want none", name, m.Name, err)
+		}
+		if !bytes.Equal(got, want) {
+			m.t.Fatalf("%v on %v: got %d bytes that differ from the %d wanted", name, m.Name, len(got), len(want))
 		}
 	}
 }

@@ -120,8 +120,11 @@ func sharedLink(b *tab, endpoint string) {
 	link, err := url.Parse(b.value("Link"))
 	check(b.t, err)
 	response := s3raw.New(endpoint).Do(b.t.Context(), http.MethodGet, link.RequestURI(), nil, "Host", link.Host)
-	if link.Host != "s3.test" || response.Status != http.StatusOK {
-		b.t.Errorf("the link for %s: %s", link.Host, response)
+	if link.Host != "s3.test" {
+		b.t.Errorf("host of the link: got %q, want %q", link.Host, "s3.test")
+	}
+	if response.Status != http.StatusOK {
+		b.t.Errorf("GET of the link: got %s, want status 200", response)
 	}
 	b.click("Close")
 }

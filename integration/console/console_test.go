@@ -302,8 +302,11 @@ func hostileObjects(b *tab, s3 *s3raw.Client) {
 			body = []byte(`<svg xmlns="http://www.w3.org/2000/svg" width="20" height="20"><script>parent.document.title = "owned"</script></svg>`)
 		}
 		resp := s3.Do(b.t.Context(), http.MethodPut, path, body, "Content-Type", mediaType, "X-Amz-Meta-Note", script)
-		if resp.Err != nil || resp.Status != http.StatusOK {
-			b.t.Fatalf("PUT %s: %d %s %v", path, resp.Status, resp.Body, resp.Err)
+		if resp.Err != nil {
+			b.t.Fatalf("PUT %v: got error %v, want none\n%s", path, resp.Err, resp.Body)
+		}
+		if resp.Status != http.StatusOK {
+			b.t.Fatalf("PUT %v: status: got %v, want %v\n%s", path, resp.Status, http.StatusOK, resp.Body)
 		}
 	}
 	b.open(s3.Endpoint + "/_console/?bucket=photos&prefix=pages") // the console adds the slash
@@ -413,9 +416,10 @@ func closeChangedObject(b *tab) {
 // protection sets a legal hold on an object, which then cannot be deleted for good.
 func protection(b *tab, s3 *s3raw.Client) {
 	b.t.Helper()
-	if resp := s3.Do(b.t.Context(), http.MethodPut, "/records", nil, "X-Amz-Bucket-Object-Lock-Enabled",
-		"true"); resp.Err != nil || resp.Status != http.StatusOK {
-		b.t.Fatalf("status %d, %v", resp.Status, resp.Err)
+	if resp := s3.Do(b.t.Context(), http.MethodPut, "/records", nil, "X-Amz-Bucket-Object-Lock-Enabled", "true"); resp.Err != nil {
+		b.t.Fatalf("PUT /records: got error %v, want none", resp.Err)
+	} else if resp.Status != http.StatusOK {
+		b.t.Fatalf("PUT /records: status: got %v, want %v", resp.Status, http.StatusOK)
 	}
 	s3.MustPut(b.t, "/records/contract.txt", []byte("We agree."))
 	b.open(s3.Endpoint + "/_console/?bucket=records&object=contract.txt")
@@ -425,8 +429,10 @@ func protection(b *tab, s3 *s3raw.Client) {
 	b.click("Save")
 	b.sees("Saved.")
 	resp := s3.Do(b.t.Context(), http.MethodHead, "/records/contract.txt", nil)
-	if resp.Err != nil || resp.Header.Get("X-Amz-Object-Lock-Legal-Hold") != "ON" {
-		b.t.Errorf("header %v, %v", resp.Header, resp.Err)
+	if resp.Err != nil {
+		b.t.Errorf("HEAD: got error %v, want none", resp.Err)
+	} else if resp.Header.Get("X-Amz-Object-Lock-Legal-Hold") != "ON" {
+		b.t.Errorf("legal hold: got %q, want %q", resp.Header.Get("X-Amz-Object-Lock-Legal-Hold"), "ON")
 	}
 	b.click("Versions")
 	b.click("Delete this version")
@@ -461,8 +467,10 @@ func archive(b *tab) {
 func deleteAndUndo(b *tab, s3 *s3raw.Client) {
 	b.t.Helper()
 	gone := func(name string) {
-		if status, _, err := s3.Get(name); err != nil || status != http.StatusNotFound {
-			b.t.Errorf("%s: status %d, %v", name, status, err)
+		if status, _, err := s3.Get(name); err != nil {
+			b.t.Errorf("%v: got error %v, want none", name, err)
+		} else if status != http.StatusNotFound {
+			b.t.Errorf("%v: status: got %v, want %v", name, status, http.StatusNotFound)
 		}
 	}
 	b.click("Select notes.txt")
@@ -501,8 +509,10 @@ func removeBucket(b *tab, s3 *s3raw.Client) {
 	b.shot("delete-bucket")
 	b.click("Delete bucket")
 	b.sees("Deleted buckets")
-	if status, _, err := s3.Get("/photos"); err != nil || status != http.StatusNotFound {
-		b.t.Errorf("the bucket remains: %d, %v", status, err)
+	if status, _, err := s3.Get("/photos"); err != nil {
+		b.t.Errorf("GET of the deleted bucket: got error %v, want none", err)
+	} else if status != http.StatusNotFound {
+		b.t.Errorf("GET of the deleted bucket: status: got %v, want %v", status, http.StatusNotFound)
 	}
 }
 

@@ -72,7 +72,9 @@ func TestHomeFolderForPrograms(t *testing.T) {
 	if strings.Contains(string(out), "connect to proxy") {
 		t.Skip("this AWS CLI ignores AWS_ENDPOINT_URL")
 	}
-	if err != nil || !strings.Contains(string(out), "diary") {
-		t.Errorf("%v\n%s", err, out)
+	if err != nil {
+		t.Errorf("the AWS CLI: got error %v, want none\n%s", err, out)
+	} else if !strings.Contains(string(out), "diary") {
+		t.Errorf("the AWS CLI: output: got %q, want it to contain %q", out, "diary")
 	}
 }

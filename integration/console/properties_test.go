@@ -68,8 +68,11 @@ func consoleKeepsProperties(t *testing.T, ctx context.Context) {
 	b.click("Restore")
 	b.sees("The old version was restored.")
 	got := s3.Do(t.Context(), http.MethodGet, path, nil)
-	if string(got.Body) != "plain" || got.Header.Get(properties[0]) == "" {
-		t.Errorf("got %q with %v", got.Body, got.Header)
+	if string(got.Body) != "plain" {
+		t.Errorf("body: got %q, want %q", got.Body, "plain")
+	}
+	if got.Header.Get(properties[0]) == "" {
+		t.Errorf("got the headers %v, want %v among them", got.Header, properties[0])
 	}
 	changeProtection(b, s3)
 	renameIntoAnotherFolder(b, s3)

@@ -109,8 +109,12 @@ func tokenOfDex(t *testing.T, issuer, store string) string {
 	var tokens struct {
 		ID string `json:"id_token"`
 	}
-	if text := postText(t, issuer+"/token", form.Encode()); json.Unmarshal([]byte(text), &tokens) != nil || tokens.ID == "" {
-		t.Fatalf("Dex sent no token: %s", text)
+	text := postText(t, issuer+"/token", form.Encode())
+	if err := json.Unmarshal([]byte(text), &tokens); err != nil {
+		t.Fatalf("decoding Dex's answer %q: got error %v, want none", text, err)
+	}
+	if tokens.ID == "" {
+		t.Fatalf("Dex sent %v, want an id_token", text)
 	}
 	return tokens.ID
 }

@@ -95,14 +95,16 @@ func (s signOnStore) signOn(token, parameters string) (session signOnSession) {
 
 // checkAuthor checks what both stores do with the token of an author, which is valid for five minutes.
 func (s signOnStore) checkAuthor(token string) {
-	if session := s.signOn(token, ""); session.Key != "" || session.Code == "" {
-		s.t.Errorf("a claim that names no policy: %+v", session)
+	if session := s.signOn(token, ""); session.Key != "" {
+		s.t.Errorf("a claim that names no policy: access key: got %q, want none", session.Key)
+	} else if session.Code == "" {
+		s.t.Errorf("a claim that names no policy: got %+v, want an error code", session)
 	}
 	s.expect(signOnRoot, "mb s/homes", true)
 	s.expect(signOnRoot, "admin policy create s authors FILE", true)
 	session := s.signOn(token, "&RoleArn=arn:aws:iam::1:role/placeholder")
 	if left := time.Until(session.Expires); left <= 0 || left > 5*time.Minute {
-		s.t.Fatalf("the session does not end with the token: %+v", session)
+		s.t.Fatalf("the session ends in %v, want it to end with the token, within 5 minutes: %+v", left, session)
 	}
 	for key, allowed := range map[string]bool{
 		"kilgore@kilgore.trout/a": true, "ann@example.com/a": false, "authors/a": true, "editors/a": false, "authors/locked": false,
@@ -317,8 +319,10 @@ func TestSingleSignOnBeginsNoOtherSession(t *testing.T) {
 			AccessKey: session.Key, SecretKey: session.Secret, SessionToken: session.Token, RoleARN: arn, RoleSessionName: "next",
 		})
 		check(t, err)
-		if _, err := next.GetWithContext(nil); err == nil || !strings.Contains(err.Error(), "federated session") {
-			t.Errorf("AssumeRole %q: %v", arn, err)
+		if _, err := next.GetWithContext(nil); err == nil {
+			t.Errorf("AssumeRole %q: got no error, want one", arn)
+		} else if !strings.Contains(err.Error(), "federated session") {
+			t.Errorf("AssumeRole %q: got error %q, want it to contain %q", arn, err, "federated session")
 		}
 	}
 }
@@ -343,8 +347,12 @@ func TestSingleSignOnRedeemsOnlyOwnCodes(t *testing.T) {
 		company.Person = person
 		code, err := json.Marshal(iam.Code{Provider: pages[0].Provider, Code: company.Code(redirect, "v"), Verifier: "v", Redirect: redirect})
 		check(t, err)
-		if got := postText(t, s.endpoint+"/?ozone-signin", string(code)); !strings.Contains(got, want) || strings.Contains(got, signOnSecret) {
-			t.Errorf("%s, want %s", got, want)
+		got := postText(t, s.endpoint+"/?ozone-signin", string(code))
+		if !strings.Contains(got, want) {
+			t.Errorf("answer: got %q, want it to contain %q", got, want)
+		}
+		if strings.Contains(got, signOnSecret) {
+			t.Errorf("answer: got %q, want it without the client secret", got)
 		}
 	}
 }

@@ -108,8 +108,11 @@ func TestComposeHA(t *testing.T) {
 		c.run("exec", "-T", "om1", "ozone", "sh", "key", "get", "/s3v/compose/before", file)
 	}
 	status, err := c.try("exec", "-T", "om1", "ozone", "admin", "status")
-	if !strings.Contains(status, "Servers") || strings.Contains(status, "Anyone can use") {
-		t.Errorf("ports on 127.0.0.1 need no warning: %v\n%s", err, status)
+	if !strings.Contains(status, "Servers") {
+		t.Errorf("want Servers in the status (error: %v), got:\n%v", err, status)
+	}
+	if strings.Contains(status, "Anyone can use") {
+		t.Errorf("want no warning for ports on 127.0.0.1, got:\n%v", status)
 	}
 	roles := c.run("exec", "-T", "om1", "ozone", "admin", "om", "roles")
 	found := regexp.MustCompile(`(?m)^(om\d) : LEADER`).FindStringSubmatch(roles)
@@ -125,8 +128,11 @@ func TestComposeHA(t *testing.T) {
 	}
 	c.up() // healthy: it follows, or leads
 	roles = c.run("exec", "-T", leader, "ozone", "admin", "om", "roles")
-	if strings.Count(roles, "FOLLOWER") != 2 || strings.Count(roles, "LEADER") != 1 {
-		t.Errorf("%s came back and says:\n%s", leader, roles)
+	if got := strings.Count(roles, "FOLLOWER"); got != 2 {
+		t.Errorf("after %v came back: followers: got %v, want 2\n%v", leader, got, roles)
+	}
+	if got := strings.Count(roles, "LEADER"); got != 1 {
+		t.Errorf("after %v came back: leaders: got %v, want 1\n%v", leader, got, roles)
 	}
 	two.MustGet(t, "/compose/before", body)
 }

@@ -190,8 +190,11 @@ func example(t *testing.T, first, image string) string {
 	}
 	_, text, ok := strings.Cut(string(page), "```yaml\n"+first+":\n")
 	text, _, closed := strings.Cut(text, "```")
-	if !ok || !closed {
-		t.Fatalf("docs/guides/minio.md has no example of %s", first)
+	if !ok {
+		t.Fatalf("docs/guides/minio.md has no example of %v, want one", first)
+	}
+	if !closed {
+		t.Fatalf("the example of %v in docs/guides/minio.md does not end, want a closing fence", first)
 	}
 	text = strings.ReplaceAll(text, "image: mini-ozone", "image: "+image)
 	return first + ":\n" + regexp.MustCompile(`"(900\d):900\d"`).ReplaceAllString(text, `"127.0.0.1::$1"`)
@@ -249,8 +252,10 @@ func jobExample(t *testing.T, image string) {
 	}
 	id := runImage(t, append(args, service.Image)...)
 	var health struct{ Test []string }
-	if err := json.Unmarshal([]byte(docker(t, "inspect", "-f", "{{json .Config.Healthcheck}}", id)), &health); err != nil || len(health.Test) == 0 {
-		t.Fatalf("the image has no health check: %v", err)
+	if err := json.Unmarshal([]byte(docker(t, "inspect", "-f", "{{json .Config.Healthcheck}}", id)), &health); err != nil {
+		t.Fatalf("decoding the health check: got error %v, want none", err)
+	} else if len(health.Test) == 0 {
+		t.Fatal("the image has no health check, want one")
 	}
 	awaitHealthy(t, id)
 	for _, step := range job.Steps {

@@ -41,8 +41,11 @@ func TestSecureContainers(t *testing.T) {
 			t.Fatal(err)
 		}
 		text, err := io.ReadAll(out)
-		if err != nil || code != 0 {
-			t.Fatalf("getsecret: %d %v\n%s", code, err, text)
+		if err != nil {
+			t.Fatalf("getsecret: got error %v, want none\n%s", err, text)
+		}
+		if code != 0 {
+			t.Fatalf("getsecret: exit code: got %v, want 0\n%s", code, text)
 		}
 		return harness.SecretOf(t, string(text))
 	}

@@ -61,8 +61,10 @@ func TestSeveralDisks(t *testing.T) {
 		t.Helper()
 		out, err := exec.Command(filepath.Join(harness.Programs(t), "ozone"), "server", data,
 			"--address", "127.0.0.1:0", "-D", "ozone.om.address=127.0.0.1:0", "-D", "ozone.security.enabled=false").CombinedOutput()
-		if err == nil || !strings.Contains(string(out), why) {
-			t.Errorf("%s: %v %s", data, err, out)
+		if err == nil {
+			t.Errorf("%v: got no error, want one\n%s", data, out)
+		} else if !strings.Contains(string(out), why) {
+			t.Errorf("%v: output: got %q, want it to contain %q", data, out, why)
 		}
 	}
 	refuses(disk(3), "belongs to a store on several disks")
@@ -125,9 +127,10 @@ func TestDiskMountedOverADatanode(t *testing.T) {
 	node.MustStart(t)
 	check(t, os.Rename(mountPoint, mountPoint+".below"))
 	check(t, os.Rename(disk, mountPoint))
-	if err := node.Wait(); harness.ExitCode(err) != 1 ||
-		!strings.Contains(node.Tail(2<<10), mountPoint+" is another directory now") {
-		t.Errorf("it ended with %v:\n%s", err, node.Tail(2<<10))
+	if err := node.Wait(); harness.ExitCode(err) != 1 {
+		t.Errorf("exit code: got %v (%v), want 1\n%s", harness.ExitCode(err), err, node.Tail(2<<10))
+	} else if tail := node.Tail(2 << 10); !strings.Contains(tail, mountPoint+" is another directory now") {
+		t.Errorf("log: got %q, want it to contain %q", tail, mountPoint+" is another directory now")
 	}
 	node.MustStart(t)
 }

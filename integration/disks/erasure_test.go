@@ -248,8 +248,11 @@ func (c *encodedCluster) send(t *testing.T, want int, method, path string, body 
 	sum := md5.Sum(body)
 	headers = append(headers, "Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
 	resp := c.s3.Do(t.Context(), method, path, body, headers...)
-	if resp.Err != nil || resp.Status != want {
-		t.Fatalf("%s %s: status %d, %v\n%s", method, path, resp.Status, resp.Err, resp.Body)
+	if resp.Err != nil {
+		t.Fatalf("%v %v: got error %v, want none\n%s", method, path, resp.Err, resp.Body)
+	}
+	if resp.Status != want {
+		t.Fatalf("%v %v: status: got %v, want %v\n%s", method, path, resp.Status, want, resp.Body)
 	}
 	return resp.Header
 }
@@ -297,8 +300,11 @@ func (c *encodedCluster) largest() encodedContainer {
 func (c *encodedCluster) datanode(id string) (*harness.Process, string) {
 	c.T.Helper()
 	var list []struct{ HTTPAddress, NetworkLocation string }
-	if !c.Read("admin datanode list --json --node-id "+id, &list) || len(list) != 1 {
-		c.T.Fatalf("no datanode %s", id)
+	if !c.Read("admin datanode list --json --node-id "+id, &list) {
+		c.T.Fatalf("listing datanode %v fails, want success", id)
+	}
+	if len(list) != 1 {
+		c.T.Fatalf("datanodes with the id %v: got %v, want 1", id, len(list))
 	}
 	return c.Datanodes[slices.IndexFunc(c.Datanodes, func(p *harness.Process) bool { return p.HTTP == list[0].HTTPAddress })],
 		list[0].NetworkLocation

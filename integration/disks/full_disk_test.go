@@ -53,9 +53,10 @@ func TestFullDisk(t *testing.T) {
 	if !strings.Contains(string(resp.Body), "<Code>InsufficientStorage</Code>") {
 		t.Errorf("the answer: %s", resp.Body)
 	}
-	if resp := s3.Do(t.Context(), http.MethodGet, "/full/before-1", nil); resp.Expect(http.StatusOK) != nil ||
-		string(resp.Body) != "/full/before-1" {
-		t.Errorf("read: %d %v", resp.Status, resp.Err)
+	if resp := s3.Do(t.Context(), http.MethodGet, "/full/before-1", nil); resp.Expect(http.StatusOK) != nil {
+		t.Errorf("read: got status %v, want 200 (error: %v)", resp.Status, resp.Err)
+	} else if string(resp.Body) != "/full/before-1" {
+		t.Errorf("read: body: got %q, want %q", resp.Body, "/full/before-1")
 	}
 	if resp := s3.Do(t.Context(), http.MethodDelete, "/full/before-0", nil); resp.Expect(http.StatusInsufficientStorage) != nil {
 		t.Errorf("a deletion that could not be undone: %d %v", resp.Status, resp.Err)
@@ -80,9 +81,10 @@ func TestFullDisk(t *testing.T) {
 		return resp.Err == nil && resp.Status == http.StatusOK
 	})
 	for path := range acked {
-		if resp := s3.Do(t.Context(), http.MethodGet, path, nil); resp.Expect(http.StatusOK) != nil ||
-			string(resp.Body) != path {
-			t.Errorf("GET %s: %d %q %v", path, resp.Status, resp.Body, resp.Err)
+		if resp := s3.Do(t.Context(), http.MethodGet, path, nil); resp.Expect(http.StatusOK) != nil {
+			t.Errorf("GET %v: got status %v, want 200 (error: %v)\n%s", path, resp.Status, resp.Err, resp.Body)
+		} else if string(resp.Body) != path {
+			t.Errorf("GET %v: body: got %q, want %q", path, resp.Body, path)
 		}
 	}
 	if resp := s3.Do(t.Context(), http.MethodGet, "/full/before-0", nil); resp.Expect(http.StatusNotFound) != nil {
@@ -131,8 +133,8 @@ func TestFullDatanode(t *testing.T) {
 	fillDisk(t, filler, 8<<20) // the reserve is a twelfth of 256 MiB
 	filled := time.Now()
 	for put(1<<10) == http.StatusOK { // the datanode remembers the free space for 200 ms
-		if time.Since(filled) > 3*time.Second {
-			t.Fatal("PUTs go on using the reserve of the disk")
+		if took := time.Since(filled); took > 3*time.Second {
+			t.Fatalf("PUTs still use the reserve of the disk after %v, want a refusal within 3s", took)
 		}
 	}
 	for i := range 30 { // first the datanode refuses, then om knows

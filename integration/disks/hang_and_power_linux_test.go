@@ -65,8 +65,11 @@ func TestDisksHangAndLosePower(t *testing.T) {
 	}
 
 	tables, err := filepath.Glob(dir + "/disk?/store/tables-*")
-	if err != nil || len(tables) != 1 {
-		t.Fatal(tables, err)
+	if err != nil {
+		t.Fatalf("tables: got error %v, want none", err)
+	}
+	if len(tables) != 1 {
+		t.Fatalf("tables: got %q, want one match", tables)
 	}
 	thaw := freeze(t, filepath.Dir(tables[0]))
 	defer thaw()

@@ -77,8 +77,8 @@ func longestPause(t *testing.T, load *meter.Load, fault func()) (longest time.Du
 	object := func() {
 		began := time.Now()
 		for load.Put(t.Context(), "last", body) != nil || load.Get(t.Context(), "last", int64(len(body))) != nil {
-			if time.Since(began) > 5*time.Minute {
-				t.Fatal("the store does not go on")
+			if took := time.Since(began); took > 5*time.Minute {
+				t.Fatalf("the store still fails after %v, want it to go on within 5 minutes", took)
 			}
 			time.Sleep(50 * time.Millisecond)
 		}

@@ -128,8 +128,10 @@ func (r *powerRig) undamaged(t *testing.T) {
 	t.Helper()
 	for _, d := range r.disks {
 		aside, err := filepath.Glob(filepath.Join(d.Dir(), "damaged-*"))
-		if err != nil || len(aside) > 0 {
-			t.Errorf("a power loss was taken for damage: %v %v", aside, err)
+		if err != nil {
+			t.Errorf("Glob: got error %v, want none", err)
+		} else if len(aside) > 0 {
+			t.Errorf("a power loss was taken for damage: got %v, want nothing set aside", aside)
 		}
 	}
 }

@@ -45,8 +45,11 @@ func tryNamed(t *testing.T, name string, steps []string) {
 		layoutName, faultName, _ := strings.Cut(name, "/")
 		f, err := parseFault(faultName)
 		i := slices.IndexFunc(layouts(), func(l layout) bool { return l.name == layoutName })
-		if err != nil || i < 0 {
-			t.Fatalf("there is no such trial: %v", err)
+		if err != nil {
+			t.Fatalf("there is no such trial: fault %q: got error %v, want none", faultName, err)
+		}
+		if i < 0 {
+			t.Fatalf("there is no such trial: got the layout %q, want a known one", layoutName)
 		}
 		l := layouts()[i]
 		l.steps = slices.DeleteFunc(l.steps, func(s step) bool { return steps != nil && !slices.Contains(steps, s.name) })

@@ -82,8 +82,12 @@ func watchWriter(t *testing.T, f fault) []fault {
 		return errno
 	})
 	struck, _ := in.state()
-	if struck == "" && (err != nil || state.promises == 0) {
-		t.Errorf("%d promises, %v\n%s", state.promises, err, out)
+	if struck == "" {
+		if err != nil {
+			t.Errorf("without a fault: got error %v, want none\n%s", err, out)
+		} else if state.promises == 0 {
+			t.Errorf("without a fault: promises: got 0, want at least 1\n%s", out)
+		}
 	}
 	if len(state.violations) > 0 {
 		t.Errorf("with the fault %v at %q:\n%s", f, struck, strings.Join(state.violations, "\n"))

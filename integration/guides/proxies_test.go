@@ -119,8 +119,10 @@ func checkEncodedObject(t *testing.T, c *minio.Client, bucket string) {
 	check(t, err)
 	o, err := c.GetObject(t.Context(), bucket, "app.js", minio.GetObjectOptions{})
 	check(t, err)
-	if got, err := io.ReadAll(o); err != nil || !bytes.Equal(got, stored.Bytes()) {
-		t.Errorf("%s: the download is %q (%v), the object %q", bucket, got, err, &stored)
+	if got, err := io.ReadAll(o); err != nil {
+		t.Errorf("%v: the download: got error %v, want none", bucket, err)
+	} else if !bytes.Equal(got, stored.Bytes()) {
+		t.Errorf("%v: the download: got %q, want %q", bucket, got, &stored)
 	}
 	check(t, o.Close())
 }
@@ -162,8 +164,10 @@ func useThrough(t *testing.T, c *minio.Client, bucket string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := io.ReadAll(o); err != nil || string(got) != body {
-			t.Errorf("GET %q: %d bytes, %v", key, len(got), err)
+		if got, err := io.ReadAll(o); err != nil {
+			t.Errorf("GET %q: got error %v, want none", key, err)
+		} else if string(got) != body {
+			t.Errorf("GET %q: got %v bytes that differ from the %v wanted", key, len(got), len(body))
 		}
 		_ = o.Close()
 	}

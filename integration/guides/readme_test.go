@@ -73,7 +73,7 @@ func TestReadme(t *testing.T) {
 	check(t, err)
 	shown := regexp.MustCompile("(?s)```text\n(.+?)```").FindAllStringSubmatch(string(page), -1)
 	if len(shown) < 2 {
-		t.Error("the README must show output of the cluster and of one server")
+		t.Errorf("the README shows %v outputs, want at least 2: of the cluster and of one server", len(shown))
 	}
 	for _, block := range shown {
 		if !strings.Contains(out, block[1]) {
@@ -82,8 +82,12 @@ func TestReadme(t *testing.T) {
 	}
 	shell(clone, start) // the stopped cluster must have kept its data
 	onHost := shell(project, clone+"/bin/ozone sh bucket path bucket1 --om $(docker-compose port om 9862)")
-	if !strings.Contains(onHost, "--om 127.0.0.1:") || !strings.Contains(onHost, "o3fs://bucket1.s3thisisakey") {
-		t.Errorf("the command line of the host must reach om on loopback:\n%s", onHost)
+	if !strings.Contains(onHost, "--om 127.0.0.1:") {
+		t.Errorf("the command line of the host must reach om on loopback: got %q, want it to contain %q",
+			onHost, "--om 127.0.0.1:")
+	}
+	if !strings.Contains(onHost, "o3fs://bucket1.s3thisisakey") {
+		t.Errorf("bucket path on the host: got %q, want it to contain %q", onHost, "o3fs://bucket1.s3thisisakey")
 	}
 	uploaded, err := os.ReadFile(filepath.Join(project, "docker-config"))
 	check(t, err)

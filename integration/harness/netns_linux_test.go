@@ -109,8 +109,12 @@ func TestOneWay(t *testing.T) {
 	}
 	_ = l.SetReadDeadline(time.Now().Add(30 * time.Second))
 	buf := make([]byte, 8)
-	if k, _, err := l.ReadFrom(buf); err != nil || string(buf[:k]) != "heard" {
-		t.Fatalf("%q, %v", buf[:k], err)
+	k, _, err := l.ReadFrom(buf)
+	if err != nil {
+		t.Fatalf("ReadFrom: got error %v, want none", err)
+	}
+	if string(buf[:k]) != "heard" {
+		t.Fatalf("ReadFrom: got %q, want %q", buf[:k], "heard")
 	}
 }
 

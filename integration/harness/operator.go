@@ -56,8 +56,11 @@ func (o Operator) Try(command string) (string, error) {
 func (o Operator) Run(command string, want ...string) string {
 	o.T.Helper()
 	out, err := o.Try(command)
-	if err != nil || !ContainsAll(out, want) {
-		o.T.Fatalf("ozone %s: %v; want %q in\n%s", command, err, want, out)
+	if err != nil {
+		o.T.Fatalf("ozone %v: got error %v, want none\n%v", command, err, out)
+	}
+	if !ContainsAll(out, want) {
+		o.T.Fatalf("ozone %v: want %q in the output, got:\n%v", command, want, out)
 	}
 	return out
 }
@@ -71,8 +74,10 @@ func (o Operator) Read(command string, into any) bool {
 // Refuses runs a command that must fail, and print the reason on its standard error.
 func (o Operator) Refuses(command, why string) {
 	o.T.Helper()
-	if out, err := o.Try(command); err == nil || !strings.Contains(err.Error(), why) {
-		o.T.Errorf("ozone %s: %v; want %q\n%s", command, err, why, out)
+	if out, err := o.Try(command); err == nil {
+		o.T.Errorf("ozone %v: got no error, want one with %q\n%v", command, why, out)
+	} else if !strings.Contains(err.Error(), why) {
+		o.T.Errorf("ozone %v: got error %q, want it to contain %q\n%v", command, err, why, out)
 	}
 }
 
@@ -100,8 +105,10 @@ func (o Operator) Says(line string, texts ...string) string {
 // Fails is like Says, for a command that must fail.
 func (o Operator) Fails(line, text string) {
 	o.T.Helper()
-	if out, err := o.Output(line); err == nil || !strings.Contains(out, text) {
-		o.T.Errorf("%s must fail with %q: %v\n%s", line, text, err, out)
+	if out, err := o.Output(line); err == nil {
+		o.T.Errorf("%v: got no error, want a failure with %q\n%v", line, text, out)
+	} else if !strings.Contains(out, text) {
+		o.T.Errorf("%v: got error %v, want %q in the output:\n%v", line, err, text, out)
 	}
 }
 

@@ -53,8 +53,11 @@ func (o Operator) AwaitPassedCheck() {
 	o.T.Helper()
 	o.Await("the check passes", func() bool {
 		out, err := o.Try("admin check --read-data")
-		if strings.Contains(out, "ERROR") || strings.Contains(out, "MENDED") {
-			o.T.Fatalf("the check finds:\n%s", out)
+		if strings.Contains(out, "ERROR") {
+			o.T.Fatalf("want no ERROR from the check, got:\n%v", out)
+		}
+		if strings.Contains(out, "MENDED") {
+			o.T.Fatalf("want nothing MENDED by the check, got:\n%v", out)
 		}
 		return err == nil && !strings.Contains(out, "NOTE repairing")
 	})

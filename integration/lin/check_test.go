@@ -143,8 +143,11 @@ func TestExplain(t *testing.T) {
 	ops := []Op{put("a", 1, 2), put("b", 3, 4), get("a", 5, 6), put("c", 7, 8), get("c", 9, 10)}
 	got := Violation{Key: "k", Ops: ops}.Explain(100)
 	last := got[len(got)-1]
-	if last.Value != "a" || last.Call != 5 {
-		t.Errorf("the explanation ends with %v, want %v", last, ops[2])
+	if last.Value != "a" {
+		t.Errorf("the last operation of the explanation: value: got %q, want %q", last.Value, "a")
+	}
+	if last.Call != 5 {
+		t.Errorf("the last operation of the explanation: call time: got %v, want 5", last.Call)
 	}
 	if len(got) > 4 {
 		t.Errorf("got the explanation %v, want at most 4 requests", got)
@@ -226,8 +229,10 @@ func TestListings(t *testing.T) {
 			for _, v := range h.Check() {
 				text += v.Error() + "\n"
 			}
-			if (c.wrong == "") != (text == "") || !strings.Contains(text, c.wrong) {
-				t.Errorf("got %q", text)
+			if (c.wrong == "") != (text == "") {
+				t.Errorf("violations: got %q, want any: %v", text, c.wrong != "")
+			} else if !strings.Contains(text, c.wrong) {
+				t.Errorf("violations: got %q, want it to contain %q", text, c.wrong)
 			}
 		})
 	}
@@ -259,8 +264,10 @@ func TestWrittenHistory(t *testing.T) {
 	if ops[1].Return != never {
 		t.Errorf("the second operation returns at %v, want never", ops[1].Return)
 	}
-	if got, want := len(again.Check()), len(h.Check()); got != want || got != 3 {
-		t.Errorf("%d violations, then %d", want, got)
+	if got, want := len(again.Check()), len(h.Check()); got != want {
+		t.Errorf("violations: got %v the second time, want %v as the first time", got, want)
+	} else if got != 3 {
+		t.Errorf("violations: got %v, want 3", got)
 	}
 }
 

@@ -54,8 +54,11 @@ func TestManyConnections(t *testing.T) {
 					return
 				}
 				idle[i] = conn
-				if status, err := ask(conn, bufio.NewReader(conn)); err != nil || status != http.StatusOK {
-					t.Errorf("connection %d: %d %v", i, status, err)
+				if status, err := ask(conn, bufio.NewReader(conn)); err != nil {
+					t.Errorf("connection %v: got error %v, want none", i, err)
+					return
+				} else if status != http.StatusOK {
+					t.Errorf("connection %v: status: got %v, want %v", i, status, http.StatusOK)
 					return
 				}
 			}
@@ -77,15 +80,20 @@ func TestManyConnections(t *testing.T) {
 	}
 	f := work(t, address, *connectionsActive, *connectionsFor)
 	t.Logf("%d clients: %s; memory %d MiB", *connectionsActive, f, rss(t, c.S3G)>>20)
-	if f.ok == 0 || f.slowed+f.other > 0 {
-		t.Error("under overload: " + f.String())
+	if f.ok == 0 {
+		t.Errorf("under overload: successful requests: got 0, want at least 1\n%v", f.String())
+	}
+	if f.slowed+f.other > 0 {
+		t.Errorf("under overload: slowed or failed requests: got %v, want 0\n%v", f.slowed+f.other, f.String())
 	}
 	for i, conn := range idle {
 		if i%(len(idle)/20+1) != 0 {
 			continue
 		}
-		if status, err := ask(conn, bufio.NewReader(conn)); err != nil || status != http.StatusOK {
-			t.Errorf("idle connection %d was lost: %d %v", i, status, err)
+		if status, err := ask(conn, bufio.NewReader(conn)); err != nil {
+			t.Errorf("idle connection %v was lost: got error %v, want none", i, err)
+		} else if status != http.StatusOK {
+			t.Errorf("idle connection %v was lost: status: got %v, want %v", i, status, http.StatusOK)
 		}
 	}
 }

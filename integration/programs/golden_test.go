@@ -38,8 +38,11 @@ var goldenLayouts = map[string]string{"one-folder": "data", "four-disks": "disk{
 func TestGoldenData(t *testing.T) {
 	t.Parallel()
 	archives, err := filepath.Glob("testdata/golden/*.tar.gz")
-	if err != nil || len(archives) == 0 {
-		t.Fatalf("no archives: %v", err)
+	if err != nil {
+		t.Fatalf("archives: got error %v, want none", err)
+	}
+	if len(archives) == 0 {
+		t.Fatal("archives: got 0, want at least 1")
 	}
 	for _, archive := range archives {
 		unpacked := t.TempDir()
@@ -179,8 +182,11 @@ func (s *goldenStore) send(method, path, body string, headers ...string) http.He
 	sum := md5.Sum([]byte(body))
 	headers = append(headers, "Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
 	resp := s.s3.Do(s.Context(), method, path, []byte(body), headers...)
-	if resp.Err != nil || resp.Status/100 != 2 {
-		s.Fatalf("%s %s: %d %s %v", method, path, resp.Status, resp.Body, resp.Err)
+	if resp.Err != nil {
+		s.Fatalf("%v %v: got error %v, want none\n%s", method, path, resp.Err, resp.Body)
+	}
+	if resp.Status/100 != 2 {
+		s.Fatalf("%v %v: got status %v, want 2xx\n%s", method, path, resp.Status, resp.Body)
 	}
 	return resp.Header
 }
@@ -193,8 +199,11 @@ type goldenResponse struct {
 func (s *goldenStore) get(path string) goldenResponse {
 	s.Helper()
 	resp := s.s3.Do(s.Context(), "GET", path, nil)
-	if resp.Err != nil || resp.Status/100 != 2 {
-		s.Fatalf("GET %s: %d %s %v", path, resp.Status, resp.Body, resp.Err)
+	if resp.Err != nil {
+		s.Fatalf("GET %v: got error %v, want none\n%s", path, resp.Err, resp.Body)
+	}
+	if resp.Status/100 != 2 {
+		s.Fatalf("GET %v: got status %v, want 2xx\n%s", path, resp.Status, resp.Body)
 	}
 	stored := regexp.MustCompile(`^(Etag|Last-Modified|X-Amz-(Meta|Version|Object-Lock|Server-Side|Mp|Tagging))`)
 	maps.DeleteFunc(resp.Header, func(name string, _ []string) bool { return !stored.MatchString(name) })

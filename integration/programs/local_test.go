@@ -73,8 +73,10 @@ func shell(t *testing.T, om string) {
 	must("sh", "key", "put", "/shell/shellbucket/a/key", file)
 	must("sh", "key", "get", "/shell/shellbucket/a/key", file+".back")
 	want, _ := os.ReadFile(file)
-	if got, err := os.ReadFile(file + ".back"); err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("the shell got other bytes back: %v", err)
+	if got, err := os.ReadFile(file + ".back"); err != nil {
+		t.Fatalf("the file that the shell got back: got error %v, want none", err)
+	} else if !bytes.Equal(got, want) {
+		t.Fatalf("the file that the shell got back: got %d bytes that differ from the %d wanted", len(got), len(want))
 	}
 	if out := must("sh", "key", "cat", "/shell/shellbucket/a/key"); out != string(want) {
 		t.Fatalf("cat printed %d other bytes, want the %d stored ones", len(out), len(want))
@@ -83,9 +85,11 @@ func shell(t *testing.T, om string) {
 	if want := "Volume name for S3Bucket is : shell\nOzone FileSystem Uri is : o3fs://shellbucket.shell\n"; path != want {
 		t.Fatalf("bucket path printed %q", path)
 	}
-	if out, err := ozone("sh", "bucket", "path", "nosuchbucket"); harness.ExitCode(err) != 255 ||
-		strings.Count(out, "\n") != 1 {
-		t.Fatalf("bucket path of a missing bucket: %v\n%s", err, out)
+	if out, err := ozone("sh", "bucket", "path", "nosuchbucket"); harness.ExitCode(err) != 255 {
+		t.Fatalf("bucket path of a missing bucket: exit code: got %v (%v), want 255\n%v",
+			harness.ExitCode(err), err, out)
+	} else if strings.Count(out, "\n") != 1 {
+		t.Fatalf("bucket path of a missing bucket: lines: got %v, want 1\n%v", strings.Count(out, "\n"), out)
 	}
 	must("sh", "key", "delete", "/shell/shellbucket/a/key")
 	must("sh", "bucket", "delete", "/shell/shellbucket")
@@ -108,9 +112,12 @@ func TestStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK ||
-		!bytes.Contains(body, []byte("ListAllMyBucketsResult")) {
-		t.Errorf("GET /: %s\n%s", resp.Status, body)
+	body, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		t.Errorf("GET /: status: got %v, want %v\n%s", resp.StatusCode, http.StatusOK, body)
+	}
+	if !bytes.Contains(body, []byte("ListAllMyBucketsResult")) {
+		t.Errorf("GET /: body: got %q, want it to contain %q", body, "ListAllMyBucketsResult")
 	}
 }
 

@@ -73,8 +73,12 @@ func TestMemory(t *testing.T) {
 		path := fmt.Sprintf("/memory/parts?partNumber=%d&uploadId=%s", len(etags)+1, id)
 		etags = append(etags, put(path, from, min(partSize, size-from)))
 	}
-	if status, err := s3.Complete("/memory/parts", id, etags); err != nil || status != http.StatusOK {
-		t.Fatalf("complete: status %d, %v", status, err)
+	status, err := s3.Complete("/memory/parts", id, etags)
+	if err != nil {
+		t.Fatalf("complete: got error %v, want none", err)
+	}
+	if status != http.StatusOK {
+		t.Fatalf("complete: status: got %v, want %v", status, http.StatusOK)
 	}
 	t.Logf("PUT in parts, %d MiB: %.0f MB/s", size>>20, rate(size, began))
 

@@ -98,8 +98,12 @@ func TestOlderDataAreRefusedUntouched(t *testing.T) {
 		cancel()
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 		for _, want := range []string{dir, "format of an unpublished build", "left as they are"} {
-			if err == nil || !strings.Contains(lines[len(lines)-1], want) {
-				t.Errorf("%s ends with %v, and its last line lacks %q:\n%s", command, err, want, out)
+			if err == nil {
+				t.Errorf("%v: got no error, want one\n%s", command, out)
+				break
+			}
+			if !strings.Contains(lines[len(lines)-1], want) {
+				t.Errorf("%v: last line: got %q, want it to contain %q\n%s", command, lines[len(lines)-1], want, out)
 				break
 			}
 		}

@@ -106,8 +106,11 @@ func TestTraces(t *testing.T) {
 	for i, method := range []string{http.MethodPut, http.MethodGet} {
 		id := strings.Repeat(string(rune('1'+i)), 32)
 		resp := s3.Do(t.Context(), method, "/bucket1/key1", []byte("hello"), "Traceparent", "00-"+id+"-b7ad6b7169203331-01")
-		if resp.Err != nil || resp.Status != http.StatusOK {
-			t.Fatalf("%s: %d %v", method, resp.Status, resp.Err)
+		if resp.Err != nil {
+			t.Fatalf("%s: got %v (status %d), want no error", method, resp.Err, resp.Status)
+		}
+		if resp.Status != http.StatusOK {
+			t.Fatalf("%s: got the status %d, want 200", method, resp.Status)
 		}
 	}
 	for _, p := range slices.Backward(c.All()) { // sends the last spans

@@ -33,8 +33,11 @@ func TestFailedSeedJoinsTheGateOnce(t *testing.T) {
 	}
 	got, err := readFailedSeeds(file)
 	check(t, err)
-	if want := []failure{{"./om", "TestBad", 7}, {"./sim", "TestFaults", 8}}; r.passed != 1 || !slices.Equal(got, want) {
-		t.Errorf("%v; the gate has %v, want %v", r, got, want)
+	if r.passed != 1 {
+		t.Errorf("%d passed, want 1: %v", r.passed, r)
+	}
+	if want := []failure{{"./om", "TestBad", 7}, {"./sim", "TestFaults", 8}}; !slices.Equal(got, want) {
+		t.Errorf("the gate has %v, want %v", got, want)
 	}
 }
 
@@ -69,7 +72,9 @@ func main() {
 	check(t, os.WriteFile(dir+"/program.go", delayed, 0o644))
 	check(t, os.WriteFile(dir+"/overlay", []byte(`{"Replace": {"program.go": "`+dir+`/program.go"}}`), 0o644))
 	out, err := exec.CommandContext(t.Context(), "go", "run", "-overlay", dir+"/overlay", "program.go").CombinedOutput()
-	if err != nil || !strings.HasPrefix(string(out), "true") {
-		t.Errorf("%v: %s", err, out)
+	if err != nil {
+		t.Errorf("go run: got %v, want no error: %s", err, out)
+	} else if !strings.HasPrefix(string(out), "true") {
+		t.Errorf("the program printed %q, want the prefix %q", out, "true")
 	}
 }

@@ -206,19 +206,26 @@ func TestStatusWithoutTheHolders(t *testing.T) {
 		b := newBeliever(t, 1)
 		b.kill(servers...)
 		b.start(slices.Concat(oms, datanodes[:1])...)
-		if s := b.status().Safety; !s.Unknown || s.Store.Disks != 0 {
-			t.Errorf("just after the start: %+v", s)
+		if s := b.status().Safety; !s.Unknown {
+			t.Errorf("just after the start: the safety is %+v, want it unknown", s)
+		} else if s.Store.Disks != 0 {
+			t.Errorf("disks of the store just after the start: got %v, want 0", s.Store.Disks)
 		}
 		time.Sleep(15 * time.Second)
 		status := b.status()
 		isErrorOfFirstFault := func(p client.Problem) bool {
 			return p.Error && cmp.Or(p.Cause, p.Kind) == status.Problems[0].Kind
 		}
-		if !strings.Contains(status.Safety.Summary, "cannot be read") || !slices.ContainsFunc(status.Problems, isErrorOfFirstFault) {
-			t.Errorf("%+v", status)
+		if !strings.Contains(status.Safety.Summary, "cannot be read") {
+			t.Errorf("the summary: got %q, want %q in it", status.Safety.Summary, "cannot be read")
 		}
-		if answer, err := b.admin.OKToStop(b.ctx(), "dn5"); err != nil || answer.OK {
-			t.Errorf("a datanode that is down may have the last copies: %+v, %v", answer, err)
+		if !slices.ContainsFunc(status.Problems, isErrorOfFirstFault) {
+			t.Errorf("the problems are %+v, want an error that stems from the first of them", status.Problems)
+		}
+		if answer, err := b.admin.OKToStop(b.ctx(), "dn5"); err != nil {
+			t.Errorf("OKToStop: got %v, want no error", err)
+		} else if answer.OK {
+			t.Errorf("got %+v, want a refusal: a datanode that is down may have the last copies", answer)
 		}
 	})
 }

@@ -207,8 +207,12 @@ func TestPackIsLostBeforeItsPoint(t *testing.T) {
 			c.store(key, 200<<10)
 		}
 		c.awaitBackup(2 * time.Minute)
-		if requests := v.takeRequests(); requests[http.MethodPut] != 4 || requests[http.MethodGet] != 6 {
-			t.Errorf("a round with three packs has made these requests: %v", requests)
+		requests := v.takeRequests()
+		if requests[http.MethodPut] != 4 {
+			t.Errorf("PUTs of a round with three packs: got %v, want 4", requests[http.MethodPut])
+		}
+		if requests[http.MethodGet] != 6 {
+			t.Errorf("GETs of a round with three packs: got %v, want 6", requests[http.MethodGet])
 		}
 	})
 }
@@ -237,8 +241,11 @@ func TestJunkAmongThePoints(t *testing.T) {
 			time.Sleep(time.Minute)
 			status, err := c.admin.Status(c.ctx())
 			c.must(err)
-			if status.Jobs[0].Failed > 0 || strings.Contains(fmt.Sprint(status.Jobs), "1991-01-01") {
-				t.Fatalf("%+v", status.Jobs)
+			if status.Jobs[0].Failed > 0 {
+				t.Fatalf("the job has %d failures, want none: %+v", status.Jobs[0].Failed, status.Jobs)
+			}
+			if strings.Contains(fmt.Sprint(status.Jobs), "1991-01-01") {
+				t.Fatalf("the jobs are %+v, want no mention of 1991-01-01", status.Jobs)
 			}
 		}
 		c.close()
@@ -260,8 +267,10 @@ func TestJunkAmongThePoints(t *testing.T) {
 		for _, p := range verdict.Intact {
 			v.set(func() { v.direct = damaging{v.transport(), p.Name()} })
 			at, _ := v.points()
-			if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil || !slices.Contains(verdict.Broken, p) {
-				t.Errorf("with damage in %s: %+v, %v", p.Name(), verdict, err)
+			if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil {
+				t.Errorf("Verify with damage in %s: got %v, want no error", p.Name(), err)
+			} else if !slices.Contains(verdict.Broken, p) {
+				t.Errorf("with damage in %s: got %+v, want that point among the broken ones", p.Name(), verdict)
 			}
 		}
 	})
@@ -386,8 +395,12 @@ func TestPasswordIsChanged(t *testing.T) {
 				c.store("a", 100)
 				c.awaitBackup(2 * time.Minute)
 				at, _ := v.points()
-				if remains, err := at.ChangePassword(v.ctx(), "a new password", time.Now().Add(time.Hour)); err != nil || remains != locks {
-					v.t.Fatalf("the old password remains: %v, %v", remains, err)
+				remains, err := at.ChangePassword(v.ctx(), "a new password", time.Now().Add(time.Hour))
+				if err != nil {
+					v.t.Fatalf("ChangePassword: got %v, want no error", err)
+				}
+				if remains != locks {
+					v.t.Fatalf("the old password remains: got %v, want %v", remains, locks)
 				}
 				if !locks {
 					c.awaitProblem(5*time.Minute, "has been changed")
@@ -399,12 +412,14 @@ func TestPasswordIsChanged(t *testing.T) {
 				c.backup.Password = "a new password"
 				c.start("s3g1")
 				c.awaitBackup(2 * time.Minute)
-				at, err := backend.Open(v.ctx(), c.backup.BackendOptions(vaultAddress), false)
+				at, err = backend.Open(v.ctx(), c.backup.BackendOptions(vaultAddress), false)
 				v.must(err)
 				points, err := backup.Points(v.ctx(), at)
 				v.must(err)
-				if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil || verdict.Broken != nil {
-					t.Errorf("%v, %v", verdict.Damage, err)
+				if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil {
+					t.Errorf("Verify: got %v, want no error", err)
+				} else if verdict.Broken != nil {
+					t.Errorf("the points %v are broken, want none: %v", verdict.Broken, verdict.Damage)
 				}
 			})
 		})

@@ -45,8 +45,10 @@ func TestExcludedBucketIsLeftOut(t *testing.T) {
 		c = v.restoreTo(newSite(c.t, 1, 1<<30), at, points, false)
 		c.awaitRestore(5 * time.Minute)
 		c.must(c.readFilled(bucket, "a"))
-		if page, err := c.admin.ListObjects(c.ctx(), cache, client.ListOptions{}); err != nil || len(page.Objects) > 0 {
-			t.Errorf("the excluded bucket has %v: %v", page.Objects, err)
+		if page, err := c.admin.ListObjects(c.ctx(), cache, client.ListOptions{}); err != nil {
+			t.Errorf("listing the excluded bucket: got %v, want no error", err)
+		} else if len(page.Objects) > 0 {
+			t.Errorf("the excluded bucket has %v, want no objects", page.Objects)
 		}
 		c.wantSoundStore()
 	})

@@ -82,8 +82,10 @@ func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
 
 		at, points = v.points()
 		_, _, err := backup.Choose(v.ctx(), at, points, backup.Wish{})
-		if ambiguous, ok := errors.AsType[*backup.AmbiguousError](err); !ok || ambiguous.Candidates[1].ShortName() != late {
-			v.t.Errorf("point %s is not named: %v", late, err)
+		if ambiguous, ok := errors.AsType[*backup.AmbiguousError](err); !ok {
+			v.t.Errorf("got %v, want an AmbiguousError that names point %s", err, late)
+		} else if ambiguous.Candidates[1].ShortName() != late {
+			v.t.Errorf("the second candidate: got %v, want %v", ambiguous.Candidates[1].ShortName(), late)
 		}
 
 		// The next restore has seen both lineages, and supersedes them.
@@ -94,8 +96,10 @@ func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
 		third.store("third", 100)
 		third.awaitBackup(3 * time.Minute)
 		at, points = v.points()
-		if point, _, err := backup.Choose(v.ctx(), at, points, backup.Wish{}); err != nil || point.Point != points[len(points)-1] {
-			v.t.Errorf("the newest point was not chosen: %v", err)
+		if point, _, err := backup.Choose(v.ctx(), at, points, backup.Wish{}); err != nil {
+			v.t.Errorf("Choose: got %v, want no error", err)
+		} else if point.Point != points[len(points)-1] {
+			v.t.Errorf("point %v was chosen, want the newest, %v", point.Point, points[len(points)-1])
 		}
 	})
 }
@@ -208,8 +212,10 @@ func TestRestoreGrowsOntoACluster(t *testing.T) {
 		c.backup.Transport = onRequest{v, &call}
 		c.startSite()
 		time.Sleep(3 * time.Second)
-		if state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{}); err != nil || state.Trouble != "" {
-			t.Errorf("while the backup is being opened: %v, %v", state, err)
+		if state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{}); err != nil {
+			t.Errorf("the state while the backup is being opened: got %v, want no error", err)
+		} else if state.Trouble != "" {
+			t.Errorf("while the backup is being opened: got the trouble %q, want none", state.Trouble)
 		}
 		c.wantContents(c.contents(), want)
 
@@ -219,8 +225,11 @@ func TestRestoreGrowsOntoACluster(t *testing.T) {
 		containers, _, err := c.admin.ListContainers(c.ctx(), 0, 1000)
 		c.must(err)
 		for _, m := range containers {
-			if (m.Blocks > 0 && len(m.Nodes) != 3) || m.Replication == client.One {
-				t.Errorf("after the restore: %+v", m)
+			if m.Blocks > 0 && len(m.Nodes) != 3 {
+				t.Errorf("after the restore: a container with blocks is on %d nodes, want 3: %+v", len(m.Nodes), m)
+			}
+			if m.Replication == client.One {
+				t.Errorf("after the restore: a container has the replication %v, want more copies: %+v", m.Replication, m)
 			}
 		}
 	})

@@ -161,8 +161,10 @@ func TestRestoreFits(t *testing.T) {
 		point, _, err := backup.Newest(v.ctx(), at, points)
 		v.must(err)
 		o := restore.Options{OMDir: v.newDir(), OMID: "om1", Free: slices.Repeat([]uint64{capacity}, 4), Progress: func(int) {}}
-		if r, err := restore.Restore(v.ctx(), at, point, o); err != nil || r.Load <= 1 {
-			t.Errorf("onto four of the disks: %+v, %v", r, err)
+		if r, err := restore.Restore(v.ctx(), at, point, o); err != nil {
+			t.Errorf("the restore onto four of the disks: got %v, want no error", err)
+		} else if r.Load <= 1 {
+			t.Errorf("onto four of the disks: got the load %v, want more than 1", r.Load)
 		}
 		o.OMDir, o.Free = v.newDir(), slices.Repeat([]uint64{2 * capacity}, 4)
 		ontoLarger, err := restore.Restore(v.ctx(), at, point, o)
@@ -228,8 +230,12 @@ func TestFirstBackupIsKilled(t *testing.T) {
 		if len(v.files("progress/")) > 0 {
 			t.Errorf("an idle store has left %v", v.files("progress/"))
 		}
-		if sent := v.takeRequests(); len(sent) != 1 || sent[http.MethodGet] > 2*12 {
-			t.Errorf("in up to 12 rounds, an idle store has sent %v", sent)
+		sent := v.takeRequests()
+		if len(sent) != 1 {
+			t.Errorf("an idle store has sent %v, want requests of one method", sent)
+		}
+		if sent[http.MethodGet] > 2*12 {
+			t.Errorf("in up to 12 rounds, an idle store has sent %d GETs, want at most %d", sent[http.MethodGet], 2*12)
 		}
 		c.wantContents(v.tryPoint(v.points()), want)
 	})
@@ -262,10 +268,12 @@ func TestPruning(t *testing.T) {
 				}
 				at, points := v.points()
 				if age := time.Since(points[0].Time); age < keep || age > 3*keep {
-					t.Errorf("the oldest point is %v old", age)
+					t.Errorf("the oldest point is %v old, want %v to %v", age, keep, 3*keep)
 				}
-				if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil || verdict.Broken != nil {
-					t.Errorf("%v, %v", verdict.Damage, err)
+				if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil {
+					t.Errorf("Verify: got %v, want no error", err)
+				} else if verdict.Broken != nil {
+					t.Errorf("the points %v are broken, want none: %v", verdict.Broken, verdict.Damage)
 				}
 				oldest := 0
 				if locks {
@@ -319,8 +327,10 @@ func TestKeysOfEachPointAreTried(t *testing.T) {
 		last, _, err := backup.Newest(v.ctx(), at, points)
 		v.must(err)
 		err = restore.TryKeys(v.ctx(), at, last, nil)
-		if missing, ok := errors.AsType[*restore.MissingKeysError](err); !ok || missing.Number != len(before) {
-			t.Errorf("point %d is the first that lacks the key: %v", len(before), err)
+		if missing, ok := errors.AsType[*restore.MissingKeysError](err); !ok {
+			t.Errorf("got %v, want a MissingKeysError", err)
+		} else if missing.Number != len(before) {
+			t.Errorf("the first point that lacks the key: got %v, want %v", missing.Number, len(before))
 		}
 	})
 }
@@ -362,8 +372,10 @@ func TestStoppedBackupIsMissed(t *testing.T) {
 		c.startSite()
 		c.awaitProblem(time.Minute, "ozone backup forget")
 		c.must(c.admin.ForgetBackup(c.ctx()))
-		if status, err := c.admin.Status(c.ctx()); err != nil || len(status.Jobs) > 0 {
-			t.Errorf("after it was forgotten: %+v, %v", status.Jobs, err)
+		if status, err := c.admin.Status(c.ctx()); err != nil {
+			t.Errorf("the status after the backup was forgotten: got %v, want no error", err)
+		} else if len(status.Jobs) > 0 {
+			t.Errorf("after the backup was forgotten: got the jobs %+v, want none", status.Jobs)
 		}
 	})
 }
@@ -476,20 +488,24 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 		_ = c.admin.RunWithLease(c.ctx(), "any replication", func() client.JobReport { return client.JobReport{} },
 			func(context.Context) error { t.Error("a paused store gives out a job"); return nil })
 		time.Sleep(4 * time.Minute)
-		if events.Load() > 0 {
-			t.Error("a paused store sends events")
+		if sent := events.Load(); sent > 0 {
+			t.Errorf("a paused store has sent %d events, want none", sent)
 		}
 		c.wantContents(c.contents(), want)
-		if status, err := c.admin.Status(c.ctx()); err != nil || status.PastBytes != 4 {
-			t.Errorf("the history of a paused store has %d bytes: %v", status.PastBytes, err)
+		if status, err := c.admin.Status(c.ctx()); err != nil {
+			t.Errorf("the status of a paused store: got %v, want no error", err)
+		} else if status.PastBytes != 4 {
+			t.Errorf("bytes in the history of a paused store: got %v, want 4", status.PastBytes)
 		}
 		state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{})
 		c.must(err)
 		if state.BytesLeft < 2<<20 {
 			t.Errorf("%d bytes are left to back up, want at least 2 MiB", state.BytesLeft)
 		}
-		if requests := v.takeRequests(); len(requests) != 1 || requests[http.MethodGet] == 0 {
+		if requests := v.takeRequests(); len(requests) != 1 {
 			t.Errorf("a trial restore has sent %v, want only GETs", requests)
+		} else if requests[http.MethodGet] == 0 {
+			t.Errorf("a trial restore has sent %v, want at least one GET", requests)
 		}
 
 		uploaded := v.sent()
@@ -545,8 +561,10 @@ func TestTwoWriters(t *testing.T) {
 		}
 		c.close()
 		at, points := v.points()
-		if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil || verdict.Broken != nil {
-			t.Errorf("%v, %v", verdict.Damage, err)
+		if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil {
+			t.Errorf("Verify: got %v, want no error", err)
+		} else if verdict.Broken != nil {
+			t.Errorf("the points %v are broken, want none: %v", verdict.Broken, verdict.Damage)
 		}
 		c.wantContents(v.tryPoint(at, points), want)
 	})
@@ -670,8 +688,12 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 				c = v.restoreTo(newSite(v.t, x.disks, 1<<30), at, points, false)
 				c.awaitProblem(2*time.Minute, "put good copies")
 				time.Sleep(2 * time.Minute)
-				if state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{}); err != nil || state.Restoring {
-					t.Fatalf("the restore has not ended: %v, %v", state, err)
+				state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{})
+				if err != nil {
+					t.Fatalf("BackupState: got %v, want no error", err)
+				}
+				if state.Restoring {
+					t.Fatalf("the state is %v, want the restore to have ended", state)
 				}
 				if x.get {
 					c.readLost(want)
@@ -687,8 +709,12 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 					time.Sleep(10 * time.Minute)
 				}
 				v.set(func() { v.down = true })
-				if status, err := c.admin.Status(c.ctx()); err != nil || strings.Contains(fmt.Sprint(status.Problems), "cannot be read") {
-					t.Fatalf("%v, %v", status.Problems, err)
+				status, err := c.admin.Status(c.ctx())
+				if err != nil {
+					t.Fatalf("Status: got %v, want no error", err)
+				}
+				if strings.Contains(fmt.Sprint(status.Problems), "cannot be read") {
+					t.Fatalf("the problems are %v, want none with %q", status.Problems, "cannot be read")
 				}
 				c.wantContents(c.contents(), want)
 				c.wantSoundMetadata()

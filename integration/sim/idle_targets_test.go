@@ -43,8 +43,11 @@ func TestIdleReplicationNoticesALostTarget(t *testing.T) {
 
 		e.must(e.s3().RemoveBucket(e.ctx(), "idle-copy"))
 		summary := e.awaitJobProblem(problems.ReplicationIncomplete, true)
-		if !strings.Contains(summary, "nothing can be sent: NoSuchBucket") || strings.Contains(summary, "up to 0s") {
-			t.Errorf("the status says %q", summary)
+		if !strings.Contains(summary, "nothing can be sent: NoSuchBucket") {
+			t.Errorf("the status: got %q, want %q in it", summary, "nothing can be sent: NoSuchBucket")
+		}
+		if strings.Contains(summary, "up to 0s") {
+			t.Errorf("the status: got %q, want no %q in it", summary, "up to 0s")
 		}
 		e.refused(replication.CheckSender(e.ctx(), e.admin, targets[0]), "NoSuchBucket")
 

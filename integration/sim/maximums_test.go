@@ -53,8 +53,11 @@ func (s *smallStore) copyDeleteAndUndo() {
 	}
 	doc += "</Delete>"
 	result := s.ok(s.root, "POST /"+bucket.Bucket+"?delete", doc, "Content-MD5", base64MD5(doc))
-	if status, _ := s.do(s.root, "HEAD "+longestPath(1), ""); status != 404 || strings.Count(result, "<Deleted>") != 1000 {
-		s.t.Fatalf("HEAD answers %d after the deletion %.2000s", status, result)
+	if status, _ := s.do(s.root, "HEAD "+longestPath(1), ""); status != 404 {
+		s.t.Fatalf("HEAD answers %d, want 404 after the deletion %.2000s", status, result)
+	}
+	if deleted := strings.Count(result, "<Deleted>"); deleted != 1000 {
+		s.t.Fatalf("%d keys were deleted, want 1000: %.2000s", deleted, result)
 	}
 	for o, more := (client.UndoOptions{At: client.ParsePointInTime(before)}), true; more; more = len(o.After) > 0 {
 		plan, err := s.admin.PlanUndo(s.ctx(), bucket, o)
@@ -138,8 +141,11 @@ func TestLargestObject(t *testing.T) {
 			o, err := restored.admin.GetObject(s.ctx(), client.KeyRef{BucketRef: bucket, Key: longestKey(i % 2)}, "")
 			s.must(err)
 			r := restored.admin.ReadObject(s.ctx(), o, end-50, 100)
-			if got, err := io.ReadAll(r); errors.Join(err, r.Close()) != nil || string(got) != seam {
-				s.t.Errorf("wrong bytes around offset %d after the restore: %v", end, err)
+			got, err := io.ReadAll(r)
+			if err := errors.Join(err, r.Close()); err != nil {
+				s.t.Errorf("reading around offset %d after the restore: %v", end, err)
+			} else if string(got) != seam {
+				s.t.Errorf("around offset %d after the restore: got %q, want %q", end, got, seam)
 			}
 		}
 	})

@@ -66,8 +66,10 @@ func (c *cluster) wantContent(key client.KeyRef, body []byte) {
 	c.must(err)
 	r := c.admin.ReadObject(c.ctx(), object, 0, -1)
 	defer r.Close()
-	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, body) {
-		c.t.Errorf("%v: %d of %d bytes, %v", key, len(got), len(body), err)
+	if got, err := io.ReadAll(r); err != nil {
+		c.t.Errorf("reading %v: got %v, want no error", key, err)
+	} else if !bytes.Equal(got, body) {
+		c.t.Errorf("%v: got %d bytes that differ from the %d wanted", key, len(got), len(body))
 	}
 }
 
@@ -211,7 +213,7 @@ func TestStatusExplainsALostMajorityAtOnce(t *testing.T) {
 		ctx, cancel := context.WithTimeout(c.ctx(), 3*time.Second)
 		defer cancel()
 		if _, err := c.admin.Status(ctx); err == nil || !strings.Contains(err.Error(), "2 of 3 metadata servers must run") {
-			c.t.Errorf("the status: %v", err)
+			c.t.Errorf("the status: got %v, want an error with %q", err, "2 of 3 metadata servers must run")
 		}
 	})
 }

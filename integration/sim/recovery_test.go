@@ -151,8 +151,12 @@ func (c *cluster) adoptWith(op *ompb.AdoptDatanodes) (result *ompb.Adoption, err
 // mustAdopt adopts the datanodes, whatever backups they have, and checks how many there were.
 func (c *cluster) mustAdopt(n int) {
 	c.t.Helper()
-	if result, err := c.adoptWith(&ompb.AdoptDatanodes{DiscardNewer: true}); err != nil || len(result.Adopted) != n {
-		c.t.Fatalf("adopted %v, want %d datanodes: %v", result, n, err)
+	result, err := c.adoptWith(&ompb.AdoptDatanodes{DiscardNewer: true})
+	if err != nil {
+		c.t.Fatalf("adopting: got %v, want no error", err)
+	}
+	if len(result.Adopted) != n {
+		c.t.Fatalf("adopted %v, want %d datanodes", result, n)
 	}
 }
 
@@ -422,8 +426,10 @@ func TestRestoreWithoutData(t *testing.T) {
 		time.Sleep(time.Minute)
 		nodes, err := c.admin.ListNodes(c.ctx())
 		c.must(err)
-		if len(nodes) != 1 || nodes[0].Health != "HEALTHY" {
-			c.t.Errorf("the datanodes are %+v", nodes)
+		if len(nodes) != 1 {
+			c.t.Errorf("the datanodes are %+v, want one", nodes)
+		} else if nodes[0].Health != "HEALTHY" {
+			c.t.Errorf("the datanode's health: got %q, want %q", nodes[0].Health, "HEALTHY")
 		}
 		c.wantSoundStore()
 	})
@@ -567,8 +573,11 @@ func TestBackupsAreAMinuteOld(t *testing.T) {
 		}
 		c.wipe(oms...)
 		bases, err := filepath.Glob(filepath.Join(c.root, "dn*", "om-backup", "*"+ombackup.Suffix))
-		if err != nil || len(bases) != 3 {
-			c.t.Fatalf("three datanodes should have one base each: %v, %v", bases, err)
+		if err != nil {
+			c.t.Fatalf("Glob: got %v, want no error", err)
+		}
+		if len(bases) != 3 {
+			c.t.Fatalf("got the bases %v, want one on each of three datanodes", bases)
 		}
 		file, _, _, err := ombackup.Find(filepath.Dir(bases[0]))
 		c.must(err)
@@ -581,8 +590,10 @@ func TestBackupsAreAMinuteOld(t *testing.T) {
 
 		c.put("after the restore") // the old base is not continued with another history
 		time.Sleep(3 * time.Minute)
-		if _, h, _, err := ombackup.Find(filepath.Dir(bases[0])); err != nil || h.Recovery == 0 {
-			c.t.Errorf("the newest backup is %+v, %v", h, err)
+		if _, h, _, err := ombackup.Find(filepath.Dir(bases[0])); err != nil {
+			c.t.Errorf("Find: got %v, want no error", err)
+		} else if h.Recovery == 0 {
+			c.t.Errorf("the newest backup is %+v, want a Recovery other than 0", h)
 		}
 	})
 }

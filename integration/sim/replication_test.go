@@ -67,8 +67,12 @@ func TestTargetIsGoneForLong(t *testing.T) {
 			e.must(err)
 			time.Sleep(*outage / 1000)
 		}
-		if targets, err := e.admin.ListTargets(e.ctx(), bucket); err != nil || targets[0].Waiting != 1000 {
-			t.Fatalf("not everything waits: %+v, %v", targets, err)
+		targets, err := e.admin.ListTargets(e.ctx(), bucket)
+		if err != nil {
+			t.Fatalf("ListTargets: got %v, want no error", err)
+		}
+		if targets[0].Waiting != 1000 {
+			t.Fatalf("waiting objects: got %v, want 1000", targets[0].Waiting)
 		}
 		e.follow(advice.Quotes{"replication-incomplete": "Remove the cause"}, func() {
 			e.start("s3g2")

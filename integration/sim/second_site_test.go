@@ -218,8 +218,11 @@ func (v *vault) restoreTo(c *cluster, at *backend.Backend, points []backup.Point
 	defer cancel()
 	point, _, err := backup.Newest(ctx, at, points)
 	v.must(err)
-	if point == nil || point.Point != points[len(points)-1] {
-		v.t.Fatalf("%s cannot be read", points[len(points)-1].Name())
+	if point == nil {
+		v.t.Fatalf("no point can be read, want %s", points[len(points)-1].Name())
+	}
+	if point.Point != points[len(points)-1] {
+		v.t.Fatalf("the newest readable point: got %v, want %v", point.Point, points[len(points)-1])
 	}
 	c.dirs["om1"] = c.newDir()
 	o := restore.Options{OMDir: c.dirs["om1"], OMID: "om1", Points: points, Attacked: v.attacked, Progress: func(int) {}}

@@ -158,8 +158,12 @@ func TestOneTimeoutExcludesAMachine(t *testing.T) {
 		}
 		uploaded := time.Now()
 		a.wantAllObjects()
-		if writing, reading := uploaded.Sub(began), time.Since(uploaded); writing > 11*time.Second || reading > time.Second/2 {
-			a.t.Errorf("the uploads took %v, and the downloads after them %v", writing, reading)
+		writing, reading := uploaded.Sub(began), time.Since(uploaded)
+		if writing > 11*time.Second {
+			a.t.Errorf("the uploads took %v, want at most 11s", writing)
+		}
+		if reading > time.Second/2 {
+			a.t.Errorf("the downloads after the uploads took %v, want at most 500ms", reading)
 		}
 		a.net.Heal()
 	})

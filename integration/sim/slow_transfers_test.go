@@ -85,9 +85,10 @@ func (d *download) read(pause func(done int)) error {
 	r := d.e.admin.ReadObject(context.Background(), d.object, 0, -1)
 	defer r.Close()
 	got, err := io.ReadAll(&slowReader{from: r, pause: pause})
-	if !bytes.HasPrefix(d.body, got) || (err == nil && len(got) != len(d.body)) {
-		d.e.t.Errorf("VIOLATION: the download of %s returns %s instead of %s", d.object.Key,
-			summary(got), summary(d.body))
+	if !bytes.HasPrefix(d.body, got) {
+		d.e.t.Errorf("VIOLATION: the download of %s returns %s instead of %s", d.object.Key, summary(got), summary(d.body))
+	} else if err == nil && len(got) != len(d.body) {
+		d.e.t.Errorf("VIOLATION: the download of %s ends without an error after %d bytes, want %d", d.object.Key, len(got), len(d.body))
 	}
 	return err
 }

@@ -65,8 +65,11 @@ func TestAStoreThatUploadsHaveFilledSaysSo(t *testing.T) {
 		for ; code == http.StatusOK; parts++ {
 			code, refusal = s.do(s.root, fmt.Sprintf("PUT /data/big?uploadId=%s&partNumber=%d", id, parts+1), content(3))
 		}
-		if !strings.Contains(refusal, "Unfinished uploads") || strings.Contains(refusal, "/s3v/data") {
-			t.Errorf("the writer gets %d %s", code, refusal)
+		if !strings.Contains(refusal, "Unfinished uploads") {
+			t.Errorf("the writer's refusal (%d): got %q, want %q in it", code, refusal, "Unfinished uploads")
+		}
+		if strings.Contains(refusal, "/s3v/data") {
+			t.Errorf("the writer's refusal (%d): got %q, want no %q in it", code, refusal, "/s3v/data")
 		}
 		time.Sleep(time.Minute)
 		status := s.status()
@@ -88,8 +91,11 @@ func TestAStoreThatUploadsHaveFilledSaysSo(t *testing.T) {
 		if want := s.usedOnDisk(); !isNear(sum, want) {
 			t.Errorf("the status accounts for %d bytes, want about %d: %+v", sum, want, use)
 		}
-		if !strings.HasPrefix(action, "Unfinished uploads") || !strings.Contains(action, "/s3v/data") {
-			t.Errorf("the advice is: %s", action)
+		if !strings.HasPrefix(action, "Unfinished uploads") {
+			t.Errorf("the advice is %q, want the prefix %q", action, "Unfinished uploads")
+		}
+		if !strings.Contains(action, "/s3v/data") {
+			t.Errorf("the advice: got %q, want %q in it", action, "/s3v/data")
 		}
 		aborted := time.Now()
 		s.follow(advice.Quotes{"store-full": "mc rm --incomplete", "low-space": "mc rm --incomplete"}, func() {
@@ -125,7 +131,7 @@ func TestHistoryThatMayBeEvictedIsFreeSpace(t *testing.T) {
 		promised := s.status().RoomBytes
 		s.fill(s.root, "data")
 		if stored := s.status().ObjectBytes; promised < stored*9/10 || promised > stored*11/10 {
-			t.Errorf("the status promised %d bytes, and %d fit", promised, stored)
+			t.Errorf("the status promised %d bytes, want within a tenth of the %d that fit", promised, stored)
 		}
 		s.pass(25 * time.Hour)
 		deleteAll()

@@ -153,8 +153,11 @@ func (s *smallStore) fill(who conformance.Signer, bucket string) {
 		if status == http.StatusInsufficientStorage && strings.Contains(body, "purge-history") {
 			return
 		}
-		if status != http.StatusOK || i > smallDisk/objectSize {
-			s.t.Fatalf("filling the disk, write %d: %d %s", i, status, body)
+		if status != http.StatusOK {
+			s.t.Fatalf("filling the disk, write %d: got %d %s, want 200", i, status, body)
+		}
+		if i > smallDisk/objectSize {
+			s.t.Fatalf("filling the disk: write %d succeeded, want a refusal after write %d at the latest", i, smallDisk/objectSize)
 		}
 	}
 }
@@ -268,8 +271,10 @@ func TestSlowAttackIsReported(t *testing.T) {
 				s.pass(40 * time.Minute)
 			}
 		}
-		if got := warnings(); !strings.Contains(got, "data: root deleted 120 objects") || strings.Contains(got, "cache:") {
-			s.t.Errorf("after the attack: %s", got)
+		if got := warnings(); !strings.Contains(got, "data: root deleted 120 objects") {
+			s.t.Errorf("the warnings after the attack: got %q, want %q in it", got, "data: root deleted 120 objects")
+		} else if strings.Contains(got, "cache:") {
+			s.t.Errorf("the warnings after the attack: got %q, want no %q in it", got, "cache:")
 		}
 		s.pass(time.Hour)
 		if strings.Contains(warnings(), "root deleted") {
@@ -325,8 +330,8 @@ func (s *smallStore) runCache(entries, writes int) {
 		_, err := s.admin.DeleteObjects(ctx, cache, []client.DeleteKey{{Key: fmt.Sprint(i - entries)}}, "")
 		s.must(err)
 	}
-	if s.ok(s.root, "GET /photos/.snapshot/"+before+"/p", "") != content(1) {
-		s.t.Error("the deleted photo has changed")
+	if got, want := s.ok(s.root, "GET /photos/.snapshot/"+before+"/p", ""), content(1); got != want {
+		s.t.Errorf("the deleted photo has changed: got %.40q (%d bytes), want %.40q (%d bytes)", got, len(got), want, len(want))
 	}
 }
 
@@ -347,8 +352,8 @@ func TestLargePutDisplacesYoungHistory(t *testing.T) {
 				}
 				large := strings.Repeat(content(0), 25*scale)
 				s.ok(s.root, "PUT /"+bucket+"/large", large)
-				if s.ok(s.root, "GET /"+bucket+"/large", "") != large {
-					s.t.Error("the object has other bytes")
+				if got := s.ok(s.root, "GET /"+bucket+"/large", ""); got != large {
+					s.t.Errorf("the object has %d bytes that differ from the %d wanted", len(got), len(large))
 				}
 				time.Sleep(time.Minute)
 				status, err := s.admin.Status(s.ctx())
@@ -375,8 +380,11 @@ func TestPurgeFreesSpaceAtOnce(t *testing.T) {
 		s.fill(s.root, "data")
 		status, err := s.admin.Status(s.ctx())
 		s.must(err)
-		if !strings.Contains(fmt.Sprint(status.Problems), `"ozone sh bucket purge-history /s3v/data"`) || status.PastBytes < smallDisk/2 {
-			s.t.Errorf("the status: %+v", status)
+		if !strings.Contains(fmt.Sprint(status.Problems), `"ozone sh bucket purge-history /s3v/data"`) {
+			s.t.Errorf("the problems are %v, want the advice to purge the history of /s3v/data", status.Problems)
+		}
+		if status.PastBytes < smallDisk/2 {
+			s.t.Errorf("the history has %d bytes, want at least %d", status.PastBytes, smallDisk/2)
 		}
 		_, err = s.admin.PurgeHistory(s.ctx(), client.S3Bucket("data"), client.PurgeOptions{})
 		s.must(err)
@@ -438,8 +446,11 @@ func TestPurgeErasesShards(t *testing.T) {
 		c.must(err)
 		time.Sleep(2 * time.Second)
 		c.remove("record")
-		if len(holders()) < 2 || len(grown(shard)) != 4 {
-			t.Fatalf("before the purge, only %v have the record, and %v a shard of it", holders(), grown(shard))
+		if got := holders(); len(got) < 2 {
+			t.Fatalf("before the purge, %v have the record, want at least 2 holders", got)
+		}
+		if got := grown(shard); len(got) != 4 {
+			t.Fatalf("before the purge, %v have a shard of the record, want 4 holders", got)
 		}
 		_, err = c.admin.PurgeHistory(c.ctx(), bucket, client.PurgeOptions{})
 		c.must(err)

@@ -67,8 +67,10 @@ func (u *undoClient) check(path string) bool {
 	if status == 0 || status == http.StatusServiceUnavailable {
 		return false
 	}
-	if status != http.StatusOK || body != path {
-		u.t.Errorf("after its undo, GET %s is %d %q", path, status, body)
+	if status != http.StatusOK {
+		u.t.Errorf("after its undo, GET %s is %d %q, want 200", path, status, body)
+	} else if body != path {
+		u.t.Errorf("after its undo, GET %s returns %q, want %q", path, body, path)
 	}
 	return true
 }
@@ -76,7 +78,9 @@ func (u *undoClient) check(path string) bool {
 // audit reads all restored keys again, and returns the number of undos.
 func (u *undoClient) audit(ctx context.Context) int {
 	for _, path := range u.restored {
-		if ctx.Err() != nil || !u.check(path) {
+		if err := ctx.Err(); err != nil {
+			u.t.Errorf("the audit ended before %s was read: %v", path, err)
+		} else if !u.check(path) {
 			u.t.Errorf("%s cannot be read", path)
 		}
 	}

@@ -37,8 +37,10 @@ func TestEveryByteOfAnAnswerIsVerified(t *testing.T) {
 			for at := start; at < p.to; at++ {
 				wrong := slices.Clone(data)
 				wrong[at] ^= 1
-				if accepts(wrong, data) || accepts(wrong, wrong) {
-					t.Errorf("byte %d of an answer from %d on is not verified", at, start)
+				if accepts(wrong, data) {
+					t.Errorf("a wrong byte %d of an answer from %d on is accepted with the original checksums", at, start)
+				} else if accepts(wrong, wrong) {
+					t.Errorf("a wrong byte %d of an answer from %d on is accepted with checksums that match it", at, start)
 				}
 			}
 		}
@@ -90,8 +92,11 @@ func TestPiecesOfAnotherBlockAreNeverReturned(t *testing.T) {
 			for _, part := range [][2]int{{0, len(data)}, {0, 2 * checksumUnit}, {checksumUnit, len(data)}} {
 				got := make([]byte, part[1]-part[0])
 				err := reader.ReadStripes(block, scheme, w.holders(block.Id)).ReadAt(t.Context(), got, uint64(part[0]))
-				if (err == nil && !bytes.Equal(got, data[part[0]:part[1]])) || (err != nil && harmless) {
-					t.Errorf("the bytes %v with the forged shards %04b are wrong: %v", part, forged, err)
+				if err == nil && !bytes.Equal(got, data[part[0]:part[1]]) {
+					t.Errorf("the bytes %v with the forged shards %04b are wrong, want the right ones or an error", part, forged)
+				}
+				if err != nil && harmless {
+					t.Errorf("the bytes %v with the harmless forged shards %04b: got %v, want no error", part, forged, err)
 				}
 			}
 			unlisted := &commonpb.Block{Id: block.Id}

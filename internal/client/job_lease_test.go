@@ -40,8 +40,11 @@ func TestWorkEndsBeforeItsJobLease(t *testing.T) {
 			time.Sleep(time.Minute)
 			return ctx.Err()
 		})
-		if err != nil || !om.released.Load() {
-			t.Fatalf("with renewals: %v; released: %v", err, om.released.Load())
+		if err != nil {
+			t.Fatalf("with renewals: got %v, want no error", err)
+		}
+		if !om.released.Load() {
+			t.Fatal("with renewals: the lease was not released")
 		}
 		err = c.RunWithLease(t.Context(), "job", report, func(ctx context.Context) error {
 			time.Sleep(time.Minute)

@@ -29,11 +29,15 @@ func TestListingsContinueAfterEmptyPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(sparseOM{}, nil, DefaultConfig())
 		defer c.Close()
-		if l, err := c.ListObjects(t.Context(), S3Bucket("b"), ListOptions{}); err != nil || len(l.Objects) != 1 {
-			t.Errorf("keys: %v, %v", l, err)
+		if l, err := c.ListObjects(t.Context(), S3Bucket("b"), ListOptions{}); err != nil {
+			t.Errorf("ListObjects: got %v, want no error", err)
+		} else if len(l.Objects) != 1 {
+			t.Errorf("got the keys %v, want one", l.Objects)
 		}
-		if l, err := c.ListVersions(t.Context(), S3Bucket("b"), VersionListOptions{}); err != nil || len(l.Versions) != 1 {
-			t.Errorf("versions: %v, %v", l, err)
+		if l, err := c.ListVersions(t.Context(), S3Bucket("b"), VersionListOptions{}); err != nil {
+			t.Errorf("ListVersions: got %v, want no error", err)
+		} else if len(l.Versions) != 1 {
+			t.Errorf("got the versions %v, want one", l.Versions)
 		}
 		l, err := c.ListObjects(t.Context(), S3Bucket("b"), ListOptions{EmptyAfter: 2 * time.Second})
 		switch {

@@ -18,8 +18,11 @@ func TestRequestWaitsForOMWhileItsDiskWorks(t *testing.T) {
 			defer stop()
 			<-derived.Done()
 			want := min(works+15*time.Second, 10*time.Minute)
-			if took := time.Since(began); took != want || derived.Err() != context.DeadlineExceeded {
-				t.Errorf("got %v after %v, want a timeout after %v", derived.Err(), took, want)
+			if took := time.Since(began); took != want {
+				t.Errorf("the context ended after %v, want %v", took, want)
+			}
+			if err := derived.Err(); err != context.DeadlineExceeded {
+				t.Errorf("the context ended with %v, want a timeout", err)
 			}
 		})
 	}

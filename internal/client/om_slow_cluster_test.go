@@ -118,7 +118,10 @@ func TestNewLeaderConfirmsTheTransfer(t *testing.T) {
 	om := new(overtakenLeader)
 	c := New(om, nil, DefaultConfig())
 	defer c.Close()
-	if err := c.TransferLeadership(t.Context(), "om2"); err != nil || om.requests != 2 {
-		t.Errorf("got %v after %d requests", err, om.requests)
+	if err := c.TransferLeadership(t.Context(), "om2"); err != nil {
+		t.Errorf("TransferLeadership: got %v, want no error", err)
+	}
+	if om.requests != 2 {
+		t.Errorf("requests: got %v, want 2", om.requests)
 	}
 }

@@ -27,8 +27,12 @@ func asUser(t *testing.T, name string) context.Context {
 func wantNothingHeld(t *testing.T, c *Client) {
 	t.Helper()
 	synctest.Wait()
-	if load := c.Load(); load.Uploads.Used != 0 || load.InTransit.Used != 0 {
-		t.Errorf("want no memory in use, got %+v", load)
+	load := c.Load()
+	if load.Uploads.Used != 0 {
+		t.Errorf("memory in use for uploads: got %v, want 0", load.Uploads.Used)
+	}
+	if load.InTransit.Used != 0 {
+		t.Errorf("memory in use for data in transit: got %v, want 0", load.InTransit.Used)
 	}
 }
 
@@ -68,8 +72,10 @@ func TestASlowDatanodeOnlySlowsUploadsDown(t *testing.T) {
 				}
 				all.Wait()
 				for i := range uploads {
-					if got := w.spare(t, direct, fmt.Sprint(i)); len(got) != 1 || got[0] != 2 {
-						t.Errorf("want one block with two spare copies, got %v", got)
+					if got := w.spare(t, direct, fmt.Sprint(i)); len(got) != 1 {
+						t.Errorf("got blocks with %v spare copies, want one block", got)
+					} else if got[0] != 2 {
+						t.Errorf("spare copies of the block: got %v, want 2", got[0])
 					}
 				}
 				if reasons := w.reasons(); reasons != "" {
@@ -119,13 +125,17 @@ func TestStalledUploadsDelayOnlyTheLargeUploadsOfTheirUser(t *testing.T) {
 		time.Sleep(time.Minute) // the stalled uploads give up what they can
 		began, waiting := time.Now(), c.Load().Uploads.Waiting
 		for user, size := range map[string]int{"bob": len(data), "alice": 200_000} {
-			if err := put(user, bytes.NewReader(data[:size]), size); err != nil || time.Since(began) > 0 {
-				t.Errorf("want %s to be served at once, got %v after %v", user, err, time.Since(began))
+			if err := put(user, bytes.NewReader(data[:size]), size); err != nil {
+				t.Errorf("the upload of %s: got %v, want no error", user, err)
+			} else if took := time.Since(began); took > 0 {
+				t.Errorf("%s was served after %v, want at once", user, took)
 			}
 		}
 		for range max(waiting, 1) {
-			if err := <-results; !isBusy(err) || time.Since(arrived) < fairqueue.Patience {
-				t.Errorf("want a waiting upload to be refused in the end, got %v after %v", err, time.Since(began))
+			if err := <-results; !isBusy(err) {
+				t.Errorf("a waiting upload got %v, want it to be refused as busy in the end", err)
+			} else if waited := time.Since(arrived); waited < fairqueue.Patience {
+				t.Errorf("a waiting upload was refused after %v, want at least %v", waited, fairqueue.Patience)
 			}
 		}
 		close(resume)
@@ -162,8 +172,10 @@ func TestSlowSendersGiveWayToOtherUploadsOfTheirUser(t *testing.T) {
 		slow.Wait()
 		for i := range quickAtFirst {
 			mustHave(t, c, fmt.Sprint(i), data)
-			if got := w.spare(t, c, fmt.Sprint(i)); len(got) > 2 || slices.Min(got) != 2 {
-				t.Errorf("want at most two blocks that survive two losses, got %v", got)
+			if got := w.spare(t, c, fmt.Sprint(i)); len(got) > 2 {
+				t.Errorf("got %d blocks, want at most two", len(got))
+			} else if slices.Min(got) != 2 {
+				t.Errorf("the blocks survive %v losses, want a minimum of two", got)
 			}
 		}
 		wantNothingHeld(t, c)
@@ -240,8 +252,10 @@ func TestPausedDownloadsGiveTheirMemoryBack(t *testing.T) {
 				paused.Go(func() {
 					r, to := c.ReadObject(t.Context(), o, int64(off), -1), &pausingWriter{want: data[off:]}
 					defer r.Close()
-					if _, err := r.WriteTo(to); err != nil || len(to.want) > 0 {
-						t.Errorf("a paused download ended %d bytes early: %v", len(to.want), err)
+					if _, err := r.WriteTo(to); err != nil {
+						t.Errorf("a paused download: got %v, want no error", err)
+					} else if len(to.want) > 0 {
+						t.Errorf("a paused download ended with %d bytes left, want none", len(to.want))
 					}
 				})
 			}

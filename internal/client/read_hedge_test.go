@@ -45,8 +45,10 @@ func readConcurrently(t *testing.T, c *Client, readers int, want []byte) {
 	var wg sync.WaitGroup
 	for range readers {
 		wg.Go(func() {
-			if got, err := get(c, "k", 0, -1); err != nil || !bytes.Equal(got, want) {
-				t.Errorf("read %d of %d bytes: %v", len(got), len(want), err)
+			if got, err := get(c, "k", 0, -1); err != nil {
+				t.Errorf("get: got %v, want no error", err)
+			} else if !bytes.Equal(got, want) {
+				t.Errorf("get: got %d bytes that differ from the %d wanted", len(got), len(want))
 			}
 		})
 	}
@@ -73,7 +75,7 @@ func TestHedgedReadsDoNotOverloadCongestedLinks(t *testing.T) {
 			with, without := measure(DefaultConfig()), measure(never)
 			t.Logf("%d datanodes: %v with hedging, %v without", nodes, with, without)
 			if with > without*5/4 {
-				t.Error("hedging has added more than a quarter to the time")
+				t.Errorf("with hedging it took %v, want at most a quarter more than the %v without", with, without)
 			}
 		})
 	}

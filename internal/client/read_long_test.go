@@ -24,8 +24,12 @@ func TestReplicasMoveUnderAReader(t *testing.T) {
 		w.moveAll()
 		r := c.ReadObject(t.Context(), o, 0, -1)
 		defer r.Close()
-		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, data) {
-			t.Fatalf("%d bytes of %d, %v", len(got), len(data), err)
+		got, err := io.ReadAll(r)
+		if err != nil {
+			t.Fatalf("after %d bytes: got %v, want no error", len(got), err)
+		}
+		if !bytes.Equal(got, data) {
+			t.Fatalf("got %d bytes that differ from the %d wanted", len(got), len(data))
 		}
 		asked := map[uint64]int{}
 		w.mu.Lock()

@@ -46,8 +46,10 @@ func TestRenewalAcceptsOnlyTheSameBlocks(t *testing.T) {
 		if test.want == nil {
 			want = test.renewed[1]
 		}
-		if got, err := list.renew(t.Context(), block(2), 100); !errors.Is(err, test.want) || got.Block != want {
-			t.Errorf("%s: got %v and %v, want %v and %v", name, got.Block, err, want, test.want)
+		if got, err := list.renew(t.Context(), block(2), 100); !errors.Is(err, test.want) {
+			t.Errorf("%s: got %v, want %v", name, err, test.want)
+		} else if got.Block != want {
+			t.Errorf("%s: got the block %v, want %v", name, got.Block, want)
 		}
 	}
 }

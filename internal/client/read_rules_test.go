@@ -27,8 +27,11 @@ func TestACanceledReadNeverLooksComplete(t *testing.T) {
 			synctest.Wait()
 			got, err := io.ReadAll(r)
 			_ = r.Close()
-			if ready != nil || err == nil {
-				t.Fatalf("%d bytes were read: %v, %v", len(got), ready, err)
+			if ready != nil {
+				t.Fatalf("Ready: got %v, want no error", ready)
+			}
+			if err == nil {
+				t.Fatalf("%d bytes were read after the cancellation, want an error", len(got))
 			}
 		}
 	})
@@ -70,8 +73,10 @@ func TestShardsMoveUnderAReader(t *testing.T) {
 		}
 		r := c.ReadObject(t.Context(), o, 0, -1)
 		defer r.Close()
-		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, data) {
-			t.Errorf("%d bytes of %d, %v", len(got), len(data), err)
+		if got, err := io.ReadAll(r); err != nil {
+			t.Errorf("after %d bytes: got %v, want no error", len(got), err)
+		} else if !bytes.Equal(got, data) {
+			t.Errorf("got %d bytes that differ from the %d wanted", len(got), len(data))
 		}
 	})
 }

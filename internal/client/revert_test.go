@@ -23,11 +23,17 @@ func TestOlderOMReleasesNoLaterLocks(t *testing.T) {
 	c := New(om, nil, DefaultConfig())
 	defer c.Close()
 	_, err := c.ReleaseLocks(t.Context(), S3Bucket("b"), ReleaseOptions{User: "root", Until: time.Now()})
-	if !errors.Is(err, ozerr.NotSupported) || om.hasReleased {
-		t.Errorf("with an end: released %t, %v", om.hasReleased, err)
+	if !errors.Is(err, ozerr.NotSupported) {
+		t.Errorf("with an end: got %v, want %v", err, ozerr.NotSupported)
+	}
+	if om.hasReleased {
+		t.Error("with an end: the locks were released, want them kept")
 	}
 	_, err = c.ReleaseLocks(t.Context(), S3Bucket("b"), ReleaseOptions{User: "root"})
-	if err != nil || !om.hasReleased {
-		t.Errorf("without an end: released %t, %v", om.hasReleased, err)
+	if err != nil {
+		t.Errorf("without an end: got %v, want no error", err)
+	}
+	if !om.hasReleased {
+		t.Error("without an end: the locks were kept, want them released")
 	}
 }

@@ -54,8 +54,11 @@ func TestSharedReader(t *testing.T) {
 				hashing.Wait()
 				return Digests{ETag: "e"}, verdict
 			}})
-			if !errors.Is(err, verdict) || len(body.held) < 2 {
-				t.Fatalf("%v, %d reads shared", err, len(body.held))
+			if !errors.Is(err, verdict) {
+				t.Fatalf("PutObject: got %v, want %v", err, verdict)
+			}
+			if len(body.held) < 2 {
+				t.Fatalf("%d reads were shared, want at least 2", len(body.held))
 			}
 			want := data
 			if verdict != nil {
@@ -71,8 +74,11 @@ func TestSharedReader(t *testing.T) {
 func TestSharedReaderWithoutFinish(t *testing.T) {
 	inWorld(t, newWorld(4, 3, 2), func(t *testing.T, c *Client) {
 		body := &holder{Reader: bytes.NewReader(testBytes(1000, 2))}
-		if _, err := c.PutObject(t.Context(), key, body, PutOptions{}); err != nil || len(body.held) > 0 {
-			t.Fatalf("%v, %d reads shared", err, len(body.held))
+		if _, err := c.PutObject(t.Context(), key, body, PutOptions{}); err != nil {
+			t.Fatalf("PutObject: got %v, want no error", err)
+		}
+		if len(body.held) > 0 {
+			t.Fatalf("%d reads were shared, want none", len(body.held))
 		}
 	})
 }

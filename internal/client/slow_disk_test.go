@@ -225,8 +225,11 @@ func TestAbandonedWriteEnds(t *testing.T) {
 		}
 		before := n.writes.Load()
 		time.Sleep(10 * time.Minute)
-		if after, err := n.writes.Load(), c.Close(); after != before || err != nil {
-			t.Errorf("%d more writes; Close: %v", after-before, err)
+		if after := n.writes.Load(); after != before {
+			t.Errorf("got %d more writes, want none", after-before)
+		}
+		if err := c.Close(); err != nil {
+			t.Errorf("Close: %v", err)
 		}
 	})
 }

@@ -51,8 +51,11 @@ func get(c *Client, name string, off, n int64) ([]byte, error) {
 func mustHave(t *testing.T, c *Client, name string, want []byte) {
 	t.Helper()
 	got, err := get(c, name, 0, -1)
-	if err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("get %s: %d bytes, %v; want %d", name, len(got), err, len(want))
+	if err != nil {
+		t.Fatalf("get %s: got %v, want no error", name, err)
+	}
+	if !bytes.Equal(got, want) {
+		t.Fatalf("get %s: got %d bytes that differ from the %d wanted", name, len(got), len(want))
 	}
 }
 
@@ -87,8 +90,11 @@ func TestSizesRoundTrip(t *testing.T) {
 					off, length := max(part[0], 0), part[1]
 					got, err := get(c, "k", off, length)
 					want := data[min(off, int64(n)):min(off+length, int64(n))]
-					if err != nil || !bytes.Equal(got, want) {
-						t.Fatalf("range %v: %d bytes, %v", part, len(got), err)
+					if err != nil {
+						t.Fatalf("range %v: got %v, want no error", part, err)
+					}
+					if !bytes.Equal(got, want) {
+						t.Fatalf("range %v: got %d bytes that differ from the %d wanted", part, len(got), len(want))
 					}
 				}
 			})
@@ -108,8 +114,11 @@ func TestRealSizesRoundTrip(t *testing.T) {
 		mustPut(t, c, "k", data)
 		mustHave(t, c, "k", data)
 		got, err := get(c, "k", 4<<20+77, 300_000)
-		if err != nil || !bytes.Equal(got, data[4<<20+77:][:300_000]) {
-			t.Fatalf("range: %d bytes, %v", len(got), err)
+		if err != nil {
+			t.Fatalf("range: got %v, want no error", err)
+		}
+		if !bytes.Equal(got, data[4<<20+77:][:300_000]) {
+			t.Fatalf("range: got %d bytes that differ from the 300000 wanted", len(got))
 		}
 		mustPut(t, c, "small", data[:100_000])
 		mustHave(t, c, "small", data[:100_000])
@@ -176,8 +185,11 @@ func TestBodyErrorStoresNothing(t *testing.T) {
 						finished = true
 						return Digests{}, nil
 					}})
-					if err != end || finished {
-						t.Fatalf("got %v, finished %v", err, finished)
+					if err != end {
+						t.Fatalf("PutObject: got %v, want %v", err, end)
+					}
+					if finished {
+						t.Fatal("Finish was called although the body failed")
 					}
 					mustHave(t, c, "k", []byte("old"))
 				})
@@ -284,7 +296,7 @@ func TestReplicaLostMidway(t *testing.T) {
 				data := testBytes(900, 1)
 				mustPut(t, c, "k", data)
 				if blocks := w.keys["k"].Blocks; (f == slow || f == slower) != (len(blocks) == 1) {
-					t.Fatalf("written into %d blocks", len(blocks))
+					t.Fatalf("written into %d blocks with the fault %v, want one block exactly if the node is merely slow", len(blocks), f)
 				}
 				mustHave(t, c, "k", data)
 			})
@@ -309,8 +321,11 @@ func TestContainerClosesMidway(t *testing.T) {
 			t.Fatalf("%d blocks", n)
 		}
 		mustHave(t, c, "k", data)
-		if w.reasons() != "" || c.health.failed.has("node0") {
-			t.Fatalf("replicas were reported as bad: %s", w.reasons())
+		if reasons := w.reasons(); reasons != "" {
+			t.Fatalf("replicas were reported as bad: %s; want no reports", reasons)
+		}
+		if c.health.failed.has("node0") {
+			t.Fatal("node0 counts as failed, want it healthy")
 		}
 	})
 }
@@ -335,12 +350,17 @@ func TestContainerClosesBeforeTheFirstChunk(t *testing.T) {
 				mustPut(t, c, "k", data)
 				blocks := w.keys["k"].Blocks
 				for _, n := range w.nodes {
-					if len(blocks) != 1 || !n.holds(blocks[0]) {
-						t.Errorf("%s lacks one of %d blocks", n.node.Id, len(blocks))
+					if len(blocks) != 1 {
+						t.Errorf("blocks: got %v, want 1", len(blocks))
+					} else if !n.holds(blocks[0]) {
+						t.Errorf("%s lacks the block", n.node.Id)
 					}
 				}
-				if w.reasons() != "" || c.health.failed.has("node1") {
-					t.Fatalf("replicas were reported as bad: %s", w.reasons())
+				if reasons := w.reasons(); reasons != "" {
+					t.Fatalf("replicas were reported as bad: %s; want no reports", reasons)
+				}
+				if c.health.failed.has("node1") {
+					t.Fatal("node1 counts as failed, want it healthy")
 				}
 				mustHave(t, c, "k", data)
 			})
@@ -519,8 +539,11 @@ func TestCanceledCommitLeavesNoBlocks(t *testing.T) {
 				slowly := func(int64) (Digests, error) { time.Sleep(2 * time.Second); return Digests{}, nil }
 				_, err := c.PutObject(ctx, keyNamed("key"), bytes.NewReader(testBytes(20, 1)), PutOptions{Finish: slowly})
 				synctest.Wait()
-				if err == nil || len(w.released) != 1 {
-					t.Errorf("%d blocks were released after the error %v", len(w.released), err)
+				if err == nil {
+					t.Error("the canceled upload succeeded, want an error")
+				}
+				if len(w.released) != 1 {
+					t.Errorf("%d blocks were released after the error %v, want 1", len(w.released), err)
 				}
 			})
 		})
@@ -537,8 +560,11 @@ func TestCanceledWriteBlamesNobody(t *testing.T) {
 		if !errors.Is(err, ozerr.Timeout) {
 			t.Fatal(err)
 		}
-		if w.reasons() != "" || c.health.failed.has("node0") {
-			t.Fatalf("replicas were reported as bad: %s", w.reasons())
+		if reasons := w.reasons(); reasons != "" {
+			t.Fatalf("replicas were reported as bad: %s; want no reports", reasons)
+		}
+		if c.health.failed.has("node0") {
+			t.Fatal("node0 counts as failed, want it healthy")
 		}
 	})
 }
@@ -563,8 +589,11 @@ func TestBadReplicasOnRead(t *testing.T) {
 				mustHave(t, c, "s", data[:10])
 				for off := int64(0); off < 2500; off += 301 {
 					got, err := get(c, "k", off, 200)
-					if err != nil || !bytes.Equal(got, data[off:min(off+200, 2500)]) {
-						t.Fatalf("at %d: %v", off, err)
+					if err != nil {
+						t.Fatalf("at %d: got %v, want no error", off, err)
+					}
+					if want := data[off:min(off+200, 2500)]; !bytes.Equal(got, want) {
+						t.Fatalf("at %d: got %x, want %x", off, got, want)
 					}
 				}
 				if d := time.Since(start); d > time.Minute {
@@ -600,8 +629,11 @@ func TestAllReplicasBadOnRead(t *testing.T) {
 				})
 				start := time.Now()
 				got, err := get(c, "k", 0, -1)
-				if err == nil || !bytes.Equal(got, data[:len(got)]) {
-					t.Fatalf("%d bytes, %v", len(got), err)
+				if err == nil {
+					t.Fatalf("read %d bytes, want an error", len(got))
+				}
+				if !bytes.Equal(got, data[:len(got)]) {
+					t.Fatalf("the %d bytes before the error %v differ from the start of the object", len(got), err)
 				}
 				if d := time.Since(start); d > time.Minute {
 					t.Errorf("it took %v", d)
@@ -626,8 +658,11 @@ func TestSlicesOfBlocks(t *testing.T) {
 		want := append(append(bytes.Clone(data[100:300]), data[:50]...), data[800:900]...)
 		mustHave(t, c, "slices", want)
 		got, err := get(c, "slices", 190, 100)
-		if err != nil || !bytes.Equal(got, want[190:290]) {
-			t.Fatalf("%d bytes, %v", len(got), err)
+		if err != nil {
+			t.Fatalf("range: got %v, want no error", err)
+		}
+		if !bytes.Equal(got, want[190:290]) {
+			t.Fatalf("range: got %x, want %x", got, want[190:290])
 		}
 	})
 }
@@ -652,8 +687,11 @@ func TestRequestsAreNamed(t *testing.T) {
 		var seen []uint64
 		for _, r := range w.requests {
 			if r.GetCommitKey() == nil {
-				if r.ClientId != "" || r.Sequence != 0 {
-					t.Errorf("a read is named: %v", r)
+				if r.ClientId != "" {
+					t.Errorf("a read has the client id %q, want none: %v", r.ClientId, r)
+				}
+				if r.Sequence != 0 {
+					t.Errorf("a read has the sequence number %d, want none: %v", r.Sequence, r)
 				}
 				continue
 			}
@@ -677,8 +715,12 @@ func TestSequencer(t *testing.T) {
 	s := newSequencer()
 	want := func(seq, acked uint64) {
 		t.Helper()
-		if gotSeq, gotAcked := s.begin(); gotSeq != seq || gotAcked != acked {
-			t.Fatalf("begin gave %d, %d; want %d, %d", gotSeq, gotAcked, seq, acked)
+		gotSeq, gotAcked := s.begin()
+		if gotSeq != seq {
+			t.Fatalf("the sequence number from begin: got %v, want %v", gotSeq, seq)
+		}
+		if gotAcked != acked {
+			t.Fatalf("the acknowledged number from begin: got %v, want %v", gotAcked, acked)
 		}
 	}
 	want(1, 1)
@@ -819,8 +861,11 @@ func TestFullReplicaAtTheEndOfABlock(t *testing.T) {
 	})
 	inWorld(t, w, func(t *testing.T, c *Client) {
 		body := testBytes(c.cfg.ChunkSize+10, 1)
-		if _, err := c.PutObject(t.Context(), key, bytes.NewReader(body), PutOptions{}); err != nil || writes.Load() != 4 {
-			t.Errorf("after %d writes: %v", writes.Load(), err)
+		if _, err := c.PutObject(t.Context(), key, bytes.NewReader(body), PutOptions{}); err != nil {
+			t.Errorf("PutObject: got %v, want no error", err)
+		}
+		if got := writes.Load(); got != 4 {
+			t.Errorf("got %d writes, want 4", got)
 		}
 	})
 }

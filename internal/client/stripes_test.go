@@ -159,8 +159,12 @@ func TestStripesAroundEveryBoundary(t *testing.T) {
 				mustHave(t, c, "k", all[:n])
 				for _, off := range []int{n - 1, rng.IntN(n)} {
 					length := min(n-off, 1+rng.IntN(mib))
-					if got, err := get(c, "k", int64(off), int64(length)); err != nil || !bytes.Equal(got, all[off:][:length]) {
-						t.Fatalf("%d bytes from %d of %d: %v", length, off, n, err)
+					got, err := get(c, "k", int64(off), int64(length))
+					if err != nil {
+						t.Fatalf("%d bytes from %d of %d: got %v, want no error", length, off, n, err)
+					}
+					if !bytes.Equal(got, all[off:][:length]) {
+						t.Fatalf("from %d of %d: got %d bytes that differ from the %d wanted", off, n, len(got), length)
 					}
 				}
 			}
@@ -214,8 +218,10 @@ func TestLongTransfersNeedFewRoundTrips(t *testing.T) {
 			t.Errorf("24 cells were read in %v", time.Since(began))
 		}
 		w.fail(map[int]fault{0: failBefore, 1: flipStored})
-		if got, err := get(c, "k", mib+1, 20*mib); err != nil || !bytes.Equal(got, data[mib+1:][:20*mib]) {
-			t.Errorf("a long range without two shards: %v", err)
+		if got, err := get(c, "k", mib+1, 20*mib); err != nil {
+			t.Errorf("a long range without two shards: got %v, want no error", err)
+		} else if !bytes.Equal(got, data[mib+1:][:20*mib]) {
+			t.Errorf("a long range without two shards: got %d bytes that differ from the %d wanted", len(got), 20*mib)
 		}
 	})
 }

@@ -34,7 +34,7 @@ func TestTokensOfSlowTransfers(t *testing.T) {
 		}
 		for _, b := range w.keys["k"].Blocks {
 			if len(b.Token) > 0 {
-				t.Error("a token is in the log")
+				t.Errorf("a token of %d bytes is in the log, want none", len(b.Token))
 			}
 		}
 		o, err := c.GetObject(t.Context(), keyNamed("k"), "")
@@ -83,8 +83,10 @@ func TestTokensOfAnExtendedObject(t *testing.T) {
 		r := c.ReadObject(t.Context(), o, 0, -1)
 		defer r.Close()
 		time.Sleep(2 * time.Hour)
-		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, data) {
-			t.Errorf("%d bytes, %v", len(got), err)
+		if got, err := io.ReadAll(r); err != nil {
+			t.Errorf("after %d bytes: got %v, want no error", len(got), err)
+		} else if !bytes.Equal(got, data) {
+			t.Errorf("got %d bytes that differ from the %d wanted", len(got), len(data))
 		}
 	})
 }
@@ -104,8 +106,10 @@ func TestTokensOfAReplacedObject(t *testing.T) {
 		r := c.ReadObject(t.Context(), o, 0, -1)
 		defer r.Close()
 		time.Sleep(2 * time.Hour)
-		if got, err := io.ReadAll(r); !errors.Is(err, ozerr.KeyNotFound) || len(got) > 0 {
-			t.Errorf("%d bytes, %v", len(got), err)
+		if got, err := io.ReadAll(r); !errors.Is(err, ozerr.KeyNotFound) {
+			t.Errorf("ReadAll: got %v, want %v", err, ozerr.KeyNotFound)
+		} else if len(got) > 0 {
+			t.Errorf("read %d bytes, want none", len(got))
 		}
 	})
 }

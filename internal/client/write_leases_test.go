@@ -41,7 +41,9 @@ func TestLeasesOnAFailedNodeAreDroppedWhenItFailsAgain(t *testing.T) {
 func wantLeaseOnWorkingNodes(t *testing.T, c *Client) {
 	t.Helper()
 	l, err := c.leases.take(t.Context(), blockKind{})
-	if err != nil || slices.ContainsFunc(l.replicas, c.health.hasFailed) {
-		t.Errorf("got a lease on %v, and the error %v", l.replicas, err)
+	if err != nil {
+		t.Errorf("taking a lease: got %v, want no error", err)
+	} else if slices.ContainsFunc(l.replicas, c.health.hasFailed) {
+		t.Errorf("got a lease on %v, want only working nodes", l.replicas)
 	}
 }

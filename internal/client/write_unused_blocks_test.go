@@ -39,8 +39,10 @@ func TestRefusalsInCrowds(t *testing.T) {
 			key := []string{"lock", "log", "tagged", "versions"}[i%4]
 			all.Go(func() {
 				_, err := c.PutObject(t.Context(), keyNamed(key), bytes.NewReader(testBytes(50, 1)), PutOptions{})
-				if err == nil || ozerr.CodeOf(err) == ozerr.Unavailable {
-					t.Error(err)
+				if err == nil {
+					t.Errorf("the upload of %s succeeded, want a refusal", key)
+				} else if ozerr.CodeOf(err) == ozerr.Unavailable {
+					t.Errorf("the upload of %s: got %v, want a refusal with another code", key, err)
 				}
 			})
 		}

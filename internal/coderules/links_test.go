@@ -73,8 +73,11 @@ func TestNamedPages(t *testing.T) {
 	documents(t, root) // skips the test outside a git clone
 	found, err := exec.CommandContext(t.Context(), "git", "-C", root, "grep", "-InoE", `docs/[A-Za-z0-9/_-]+\.md`).Output()
 	mentions := strings.Split(strings.TrimSpace(string(found)), "\n")
-	if err != nil || len(mentions) < 100 {
-		t.Fatal(len(mentions), err)
+	if err != nil {
+		t.Fatalf("git grep: got %v, want no error", err)
+	}
+	if len(mentions) < 100 {
+		t.Fatalf("got %d mentions of documents, want at least 100", len(mentions))
 	}
 	for _, mention := range mentions {
 		place, page, _ := strings.Cut(mention, ":docs/")

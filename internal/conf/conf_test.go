@@ -30,8 +30,11 @@ func TestTable(t *testing.T) {
 		if i > 0 && keys[i-1].Name >= k.Name {
 			t.Errorf("%s is not in order", k.Name)
 		}
-		if k.Doc == "" || strings.Contains(k.Doc, "\n") {
-			t.Errorf("%s: want a doc of one line", k.Name)
+		if k.Doc == "" {
+			t.Errorf("%s: the doc is empty, want one line", k.Name)
+		}
+		if strings.Contains(k.Doc, "\n") {
+			t.Errorf("%s: the doc is %q, want one line", k.Name, k.Doc)
 		}
 		for _, n := range append(slices.Clone(k.Aliases), k.Name) {
 			if seen[n] {
@@ -54,17 +57,26 @@ func TestLaterSourcesWin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := c.String("ozone.om.address"); got != "file:9862" || c.Source("ozone.om.address") != file {
-		t.Errorf("address %s from %s", got, c.Source("ozone.om.address"))
+	if got := c.String("ozone.om.address"); got != "file:9862" {
+		t.Errorf("address: got %q, want %q", got, "file:9862")
+	}
+	if got := c.Source("ozone.om.address"); got != file {
+		t.Errorf("the address is from %s, want %s", got, file)
 	}
 	if got := c.Size("ozone.scm.block.size"); got != 2<<20 {
 		t.Errorf("block size %d", got)
 	}
-	if got := c.Size("ozone.scm.container.size"); got != 3<<30 || !strings.Contains(c.Source("ozone.scm.container.size"), "command line") {
-		t.Errorf("container size %d from %s", got, c.Source("ozone.scm.container.size"))
+	if got := c.Size("ozone.scm.container.size"); got != 3<<30 {
+		t.Errorf("container size: got %d, want 3 GiB", got)
 	}
-	if got := c.Duration("hdds.heartbeat.interval"); got != 3*time.Second || c.IsSet("hdds.heartbeat.interval") {
-		t.Errorf("heartbeat %s", got)
+	if got := c.Source("ozone.scm.container.size"); !strings.Contains(got, "command line") {
+		t.Errorf("the container size is from %s, want the command line", got)
+	}
+	if got := c.Duration("hdds.heartbeat.interval"); got != 3*time.Second {
+		t.Errorf("heartbeat interval: got %s, want 3s", got)
+	}
+	if c.IsSet("hdds.heartbeat.interval") {
+		t.Error("the heartbeat interval counts as set, want it unset")
 	}
 	if w := c.Warnings(); len(w) != 0 {
 		t.Errorf("warnings %q", w)
@@ -92,7 +104,7 @@ func TestWhereTheFileMayBe(t *testing.T) {
 			c, err := Load(tc.o)
 			if part, bad := strings.CutPrefix(tc.want, "!"); bad {
 				if err == nil || !strings.Contains(err.Error(), part) {
-					t.Fatalf("error %v", err)
+					t.Fatalf("got %v, want an error with %q", err, part)
 				}
 				return
 			}
@@ -144,7 +156,7 @@ func TestRemovedSettingIsRefused(t *testing.T) {
 	_, file := site(t, property(name, "http://minio:9000"))
 	for _, o := range []Options{{File: file}, {Defines: []string{name + "=x"}}, {Environ: []string{envPrefix + name + "=x"}}} {
 		if _, err := Load(o); err == nil || !strings.Contains(err.Error(), name+" was removed") {
-			t.Errorf("%+v: %v", o, err)
+			t.Errorf("%+v: got %v, want an error with %q", o, err, name+" was removed")
 		}
 	}
 }
@@ -182,7 +194,7 @@ func TestExpand(t *testing.T) {
 		got, err := c.expand(in)
 		if part, bad := strings.CutPrefix(want, "!"); bad {
 			if err == nil || !strings.Contains(err.Error(), part) {
-				t.Errorf("%s: error %v", in, err)
+				t.Errorf("%s: got %v, want an error with %q", in, err, part)
 			}
 		} else if err != nil || got != want {
 			t.Errorf("%s: got %q, %v", in, got, err)
@@ -192,14 +204,20 @@ func TestExpand(t *testing.T) {
 
 func TestSet(t *testing.T) {
 	c := Default()
-	if err := c.Set("ozone.scm.block.size", "1GB", "test"); err != nil || c.Size("ozone.scm.block.size") != 1<<30 {
-		t.Fatal(err)
+	if err := c.Set("ozone.scm.block.size", "1GB", "test"); err != nil {
+		t.Fatalf("Set: got %v, want no error", err)
 	}
-	if err := c.Set("ozone.scm.block.size", "-1", "test"); err == nil || c.Size("ozone.scm.block.size") != 1<<30 {
-		t.Errorf("bad value: %v", err)
+	if got := c.Size("ozone.scm.block.size"); got != 1<<30 {
+		t.Fatalf("block size: got %d, want 1 GiB", got)
+	}
+	if err := c.Set("ozone.scm.block.size", "-1", "test"); err == nil {
+		t.Error("Set accepts a bad value, want an error")
+	}
+	if got := c.Size("ozone.scm.block.size"); got != 1<<30 {
+		t.Errorf("block size after a bad value: got %d, want 1 GiB", got)
 	}
 	if err := c.Set("ozone.scm.blocksize", "1", "test"); err == nil || !strings.Contains(err.Error(), "did you mean") {
-		t.Errorf("bad key: %v", err)
+		t.Errorf("bad key: got %v, want an error with %q", err, "did you mean")
 	}
 }
 
@@ -223,8 +241,11 @@ func TestCloneIsIndependent(t *testing.T) {
 	if err := b.Set("ozone.om.address", "b", "test"); err != nil {
 		t.Fatal(err)
 	}
-	if a.IsSet("ozone.om.address") || !b.IsSet("ozone.om.address") {
-		t.Error("a clone shares its settings")
+	if a.IsSet("ozone.om.address") {
+		t.Error("the address is set in the original, want it only in the clone")
+	}
+	if !b.IsSet("ozone.om.address") {
+		t.Error("the address is not set in the clone")
 	}
 }
 
@@ -263,8 +284,12 @@ func TestOwnVariable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, source := c.String("ozone.admin.key.file"), c.Source("ozone.admin.key.file"); got != tc.want || source != tc.source {
-			t.Errorf("%v %v: %q from %q", tc.environ, tc.defines, got, source)
+		got, source := c.String("ozone.admin.key.file"), c.Source("ozone.admin.key.file")
+		if got != tc.want {
+			t.Errorf("%v %v: got %q, want %q", tc.environ, tc.defines, got, tc.want)
+		}
+		if source != tc.source {
+			t.Errorf("%v %v: got the source %q, want %q", tc.environ, tc.defines, source, tc.source)
 		}
 	}
 	c, err := Load(Options{Environ: []string{"OZONE_OM_S3_SECRET_KEY=0123456789"}})
@@ -272,7 +297,9 @@ func TestOwnVariable(t *testing.T) {
 		t.Fatal(err)
 	}
 	var shown strings.Builder
-	if err := c.WriteXML(&shown); err != nil || strings.Contains(shown.String(), "0123456789") {
-		t.Errorf("the key is shown, or %v", err)
+	if err := c.WriteXML(&shown); err != nil {
+		t.Errorf("WriteXML: got %v, want no error", err)
+	} else if strings.Contains(shown.String(), "0123456789") {
+		t.Error("the XML shows the key, want it hidden")
 	}
 }

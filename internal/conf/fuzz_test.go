@@ -28,8 +28,11 @@ func FuzzParseXML(f *testing.F) {
 		}
 		out.WriteString("</configuration>")
 		again, err := ParseXML(strings.NewReader(out.String()))
-		if err != nil || len(again) != len(props) {
-			t.Fatalf("%q: %d properties became %d, %v", in, len(props), len(again), err)
+		if err != nil {
+			t.Fatalf("parsing %q again: got %v, want no error", in, err)
+		}
+		if len(again) != len(props) {
+			t.Fatalf("properties after parsing %q again: got %v, want %v", in, len(again), len(props))
 		}
 		for i := range props {
 			if props[i] != again[i] {
@@ -52,8 +55,10 @@ func FuzzValues(f *testing.F) {
 			t.Errorf("time %s", d)
 		}
 		if a, err := parseAddress(in, "0.0.0.0:1"); err == nil && a != "" {
-			if b, err := parseAddress(a, ""); err != nil || a != b {
-				t.Errorf("address %q became %q, %v", a, b, err)
+			if b, err := parseAddress(a, ""); err != nil {
+				t.Errorf("parsing the address %q again: got %v, want no error", a, err)
+			} else if a != b {
+				t.Errorf("address %q became %q, want it unchanged", a, b)
 			}
 		}
 	})

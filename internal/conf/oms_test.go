@@ -27,11 +27,13 @@ func TestOMs(t *testing.T) {
 	}
 	oms, err := c.OMs()
 	want := []OM{{"om1", "host1:9862", "host1:9872"}, {"om2", "host2:1", "host2:9872"}, {"om3", "host3:9862", "host3:7"}}
-	if err != nil || !slices.Equal(oms, want) {
-		t.Errorf("%v, %v", oms, err)
+	if err != nil {
+		t.Errorf("OMs: got %v, want no error", err)
+	} else if !slices.Equal(oms, want) {
+		t.Errorf("OMs: got %v, want %v", oms, want)
 	}
 	if _, _, err := c.OwnOM(); err == nil || !strings.Contains(err.Error(), "ozone.om.node.id") {
-		t.Errorf("an om without ozone.om.node.id: %v", err)
+		t.Errorf("an om without ozone.om.node.id: got %v, want an error with %q", err, "ozone.om.node.id")
 	}
 	c = load(t, append(slices.Clone(threeOMs), "ozone.om.node.id=om2", "ozone.om.http-address.cluster.om2=:8")...)
 	switch own, all, err := c.OwnOM(); {
@@ -42,8 +44,10 @@ func TestOMs(t *testing.T) {
 	case len(all) != 3:
 		t.Errorf("len(all) = %v, want 3", len(all))
 	}
-	if key, err := c.OMHTTPKey(); err != nil || c.Dial(key) != "127.0.0.1:8" {
-		t.Errorf("web at %s, %v", key, err)
+	if key, err := c.OMHTTPKey(); err != nil {
+		t.Errorf("OMHTTPKey: got %v, want no error", err)
+	} else if got := c.Dial(key); got != "127.0.0.1:8" {
+		t.Errorf("web at %s (%s), want 127.0.0.1:8", got, key)
 	}
 	i := slices.IndexFunc(c.Dump(), func(s Setting) bool { return s.Name == "ozone.om.ratis.port.cluster.om3" && s.Value == "7" })
 	if i < 0 {
@@ -61,8 +65,10 @@ func TestOMsWithoutAService(t *testing.T) {
 	case len(all) != 1:
 		t.Errorf("len(all) = %v, want 1", len(all))
 	}
-	if key, err := c.OMHTTPKey(); err != nil || key != "ozone.om.http-address" {
-		t.Errorf("web at %s, %v", key, err)
+	if key, err := c.OMHTTPKey(); err != nil {
+		t.Errorf("OMHTTPKey: got %v, want no error", err)
+	} else if key != "ozone.om.http-address" {
+		t.Errorf("OMHTTPKey: got %q, want %q", key, "ozone.om.http-address")
 	}
 }
 
@@ -76,12 +82,12 @@ func TestWrongOMs(t *testing.T) {
 		"om2 has the name or an address of anothe": "ozone.om.address.cluster.om2=host1",
 	} {
 		if _, err := load(t, append(slices.Clone(threeOMs), more)...).OMs(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", more, err)
+			t.Errorf("%s: got %v, want an error with %q", more, err, want)
 		}
 	}
 	c := load(t, append(slices.Clone(threeOMs), "ozone.om.node.id=om9")...)
 	if _, _, err := c.OwnOM(); err == nil || !strings.Contains(err.Error(), "not in ozone.om.nodes.cluster") {
-		t.Errorf("an unknown id: %v", err)
+		t.Errorf("an unknown id: got %v, want an error with %q", err, "not in ozone.om.nodes.cluster")
 	}
 	if w := strings.Join(load(t, "ozone.om.address.cluster=x", "ozone.om.nodes.a.b=c").Warnings(), "\n"); strings.Count(w, "is ignored") != 2 {
 		t.Errorf("warnings %q", w)

@@ -70,8 +70,10 @@ func TestReference(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, err := os.ReadFile(referencePage); err != nil || !bytes.Equal(got, page) {
-		t.Errorf("docs/reference/configuration.md is out of date (%v): run go test ./internal/conf -run TestReference -update", err)
+	if got, err := os.ReadFile(referencePage); err != nil {
+		t.Errorf("%v: run go test ./internal/conf -run TestReference -update", err)
+	} else if !bytes.Equal(got, page) {
+		t.Error("docs/reference/configuration.md is out of date: run go test ./internal/conf -run TestReference -update")
 	}
 }
 
@@ -81,8 +83,11 @@ func TestSettingsInDocuments(t *testing.T) {
 	for _, pattern := range []string{"../../*.md", "../../docs/*.md", "../../docs/*/[a-z]*.md", // without the dated decisions
 		"../../compose/*.md", "../../release/*.md"} {
 		found, err := filepath.Glob(pattern)
-		if err != nil || len(found) == 0 {
-			t.Fatal(pattern, err)
+		if err != nil {
+			t.Fatalf("%s: got %v, want no error", pattern, err)
+		}
+		if len(found) == 0 {
+			t.Fatalf("%s matches no page, want at least one", pattern)
 		}
 		pages = append(pages, found...)
 	}

@@ -11,8 +11,10 @@ func TestParseSize(t *testing.T) {
 		"0": 0, "4096": 4096, "1k": 1024, "4MB": 4 << 20, "4 mb": 4 << 20, "4m": 4 << 20, "4MiB": 4 << 20,
 		"1.5GB": 3 << 29, "2TB": 2 << 40, "1b": 1, "7EB": 7 << 60, "1PB": 1 << 50,
 	} {
-		if got, err := ParseSize(in); err != nil || got != want {
-			t.Errorf("%q: %d, %v", in, got, err)
+		if got, err := ParseSize(in); err != nil {
+			t.Errorf("%q: got %v, want no error", in, err)
+		} else if got != want {
+			t.Errorf("%q: got %v, want %v", in, got, want)
 		}
 	}
 	for _, in := range []string{"", "-1", "MB", "4X", "4MBB", "1e3", "8EB", "9223372036854775808", "1..5GB", ".5GB", "4 M B", "9.5EB"} {
@@ -28,8 +30,10 @@ func TestParseDuration(t *testing.T) {
 		"24h": 24 * time.Hour, "7d": 168 * time.Hour, "1.5d": 36 * time.Hour, "1h30m": 90 * time.Minute, "10us": 10 * time.Microsecond,
 		"1d12h": 36 * time.Hour, "1 week": 168 * time.Hour, "2 hours 1 min": 121 * time.Minute,
 	} {
-		if got, err := ParseDuration(in); err != nil || got != want {
-			t.Errorf("%q: %s, %v", in, got, err)
+		if got, err := ParseDuration(in); err != nil {
+			t.Errorf("%q: got %v, want no error", in, err)
+		} else if got != want {
+			t.Errorf("%q: got %v, want %v", in, got, want)
 		}
 	}
 	for _, in := range []string{"", "30", "-1s", "s", "1y", "999999999999d", "d", "1d2", "1h-5m", "1 2h", "100000d100000d"} {
@@ -44,8 +48,10 @@ func TestParseAddress(t *testing.T) {
 		"om": "om:9862", "om:1": "om:1", ":80": ":80", "0.0.0.0:0": "0.0.0.0:0", "::1": "[::1]:9862", "[::1]": "[::1]:9862",
 		"[::1]:7": "[::1]:7", "": "", "om:09862": "om:9862",
 	} {
-		if got, err := parseAddress(in, "0.0.0.0:9862"); err != nil || got != want {
-			t.Errorf("%q: %q, %v", in, got, err)
+		if got, err := parseAddress(in, "0.0.0.0:9862"); err != nil {
+			t.Errorf("%q: got %v, want no error", in, err)
+		} else if got != want {
+			t.Errorf("%q: got %q, want %q", in, got, want)
 		}
 	}
 	for _, in := range []string{"om:port", "om:70000", "a b:1", "http://om:9862", "a:b:c", "om:-1", "[om", "a,b"} {
@@ -69,8 +75,11 @@ func TestParseXML(t *testing.T) {
   <property><name>c</name></property>
 </configuration>`))
 	want := []Property{{"a", "1 & 2"}, {"b", "2"}, {"c", ""}}
-	if err != nil || len(props) != len(want) {
-		t.Fatalf("%v, %v", props, err)
+	if err != nil {
+		t.Fatalf("ParseXML: got %v, want no error", err)
+	}
+	if len(props) != len(want) {
+		t.Fatalf("got the properties %v, want %v", props, want)
 	}
 	for i := range want {
 		if props[i] != want[i] {
@@ -89,7 +98,7 @@ func TestParseXML(t *testing.T) {
 		"<configuration>" + strings.Repeat(" ", maxFile) + "</configuration>":    "more than",
 	} {
 		if _, err := ParseXML(strings.NewReader(in)); err == nil || !strings.Contains(err.Error(), part) {
-			t.Errorf("%.60s: error %v", in, err)
+			t.Errorf("%.60s: got %v, want an error with %q", in, err, part)
 		}
 	}
 }
@@ -122,8 +131,10 @@ func TestDumpHidesSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	props, err := ParseXML(strings.NewReader(page.String()))
-	if err != nil || len(props) != len(keys) {
-		t.Errorf("%d properties, %v", len(props), err)
+	if err != nil {
+		t.Errorf("ParseXML: got %v, want no error", err)
+	} else if len(props) != len(keys) {
+		t.Errorf("properties: got %v, want %v", len(props), len(keys))
 	}
 }
 
@@ -136,8 +147,11 @@ func TestDidYouMean(t *testing.T) {
 		strings.Repeat("x", 300):   "",
 	} {
 		got := didYouMean(in)
-		if want == "" && got != "" || !strings.Contains(got, want) {
-			t.Errorf("%.40s: %q", in, got)
+		if want == "" && got != "" {
+			t.Errorf("%.40s: got %q, want no suggestion", in, got)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%.40s: got %q, want %q in it", in, got, want)
 		}
 	}
 }

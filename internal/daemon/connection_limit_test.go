@@ -80,11 +80,17 @@ func TestShedClientDoesNotRead(t *testing.T) {
 		_ = stuck.Close()
 		<-done
 	}
-	if len(shed) != 1 || shed[0] != server {
-		t.Errorf("shed: %v", shed)
+	if len(shed) != 1 {
+		t.Errorf("shed %v, want one connection", shed)
+	} else if shed[0] != server {
+		t.Errorf("the shed connection: got %v, want %v", shed[0], server)
 	}
-	if open, idle := c.Counts(); open != 1 || idle != 1 {
-		t.Errorf("%d open, %d idle", open, idle)
+	open, idle := c.Counts()
+	if open != 1 {
+		t.Errorf("open connections: got %v, want 1", open)
+	}
+	if idle != 1 {
+		t.Errorf("idle connections: got %v, want 1", idle)
 	}
 	wg.Wait()
 }
@@ -112,8 +118,10 @@ func TestPagesAmongIdleConnections(t *testing.T) {
 		idle = append(idle, c)
 	}
 	_ = idle[0].SetReadDeadline(time.Now().Add(time.Minute))
-	if _, err := idle[0].Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the first of them was not closed for the last: %v", err)
+	if _, err := idle[0].Read(make([]byte, 1)); err == nil {
+		t.Error("the first of them could be read, want it closed for the last")
+	} else if errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the first of them: got %v, want it closed for the last", err)
 	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
 	resp, err := client.Get("http://" + l.Addr().String() + "/healthz")

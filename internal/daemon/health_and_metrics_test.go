@@ -47,13 +47,17 @@ func TestDebugPages(t *testing.T) {
 		"/healthz": "ok", "/readyz": "ready", "/metrics": "mini_puts_total 7", "/prom": "go_goroutines",
 		"/conf": "<name>ozone.om.address</name>",
 	} {
-		if code, body := get(t, mux, path); code != http.StatusOK || !strings.Contains(body, want) {
-			t.Errorf("%s: %d %.200s", path, code, body)
+		if code, body := get(t, mux, path); code != http.StatusOK {
+			t.Errorf("%s: got %d %.200s, want 200", path, code, body)
+		} else if !strings.Contains(body, want) {
+			t.Errorf("%s: got %.200q, want %q in it", path, body, want)
 		}
 	}
 	notReady.Store(true)
-	if code, body := get(t, mux, "/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "no leader") {
-		t.Errorf("not ready: %d %s", code, body)
+	if code, body := get(t, mux, "/readyz"); code != http.StatusServiceUnavailable {
+		t.Errorf("not ready: got %d %s, want 503", code, body)
+	} else if !strings.Contains(body, "no leader") {
+		t.Errorf("not ready: got %q, want %q in it", body, "no leader")
 	}
 	if code, _ := get(t, mux, "/healthz"); code != http.StatusOK {
 		t.Errorf("healthy: %d", code)
@@ -78,7 +82,7 @@ func TestProbe(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Probe(t.Context(), s.Addr()); err == nil || !strings.Contains(err.Error(), "still starting") {
-		t.Errorf("not ready: %v", err)
+		t.Errorf("not ready: got %v, want an error with %q", err, "still starting")
 	}
 	ready.Store(true)
 	if err := Probe(t.Context(), s.Addr()); err != nil {
@@ -117,8 +121,11 @@ func TestWatch(t *testing.T) {
 		readyAnswers.Store(step.answers)
 		start := time.Now()
 		err := Watch(t.Context(), server.Listener.Addr().String(), step.period)
-		if (err == nil) != step.ready || time.Since(start) < step.lasts {
-			t.Errorf("%s: %v after %v", step.name, err, time.Since(start))
+		if (err == nil) != step.ready {
+			t.Errorf("%s: got the error %v, want ready = %t", step.name, err, step.ready)
+		}
+		if took := time.Since(start); took < step.lasts {
+			t.Errorf("%s: took %v, want at least %v", step.name, took, step.lasts)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func TestGuard(t *testing.T) {
 			h.ServeHTTP(w, r)
 			health := path == "/healthz" || path == "/readyz" || path == "/readyz/rebuilt"
 			if refused := w.Code == http.StatusUnauthorized; refused == (c.ok || health) {
-				t.Errorf("%s %s: %d", c.name, path, w.Code)
+				t.Errorf("%s %s: got %d, want refused = %t", c.name, path, w.Code, !refused)
 			}
 			if c.ok && path == "/metrics" && !strings.Contains(w.Body.String(), map[bool]string{true: "ozone_security_mode 1", false: "ozone_security_mode 0"}[c.secure]) {
 				t.Errorf("%s: the mode is not among the metrics", c.name)

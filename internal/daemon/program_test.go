@@ -95,8 +95,11 @@ func TestSecureModeIsNotOpen(t *testing.T) {
 	var log buffer
 	ctx, stop := context.WithCancel(t.Context())
 	code := program(newFake(), func(*conf.Config) { stop() }).Run(ctx, []string{"-D", "ozone.security.enabled=true"}, nil, io.Discard, &log)
-	if code != ExitOK || strings.Contains(log.String(), "OPEN MODE") {
-		t.Errorf("code %d\n%s", code, log.String())
+	if code != ExitOK {
+		t.Errorf("got the exit code %d, want %d\n%s", code, ExitOK, log.String())
+	}
+	if strings.Contains(log.String(), "OPEN MODE") {
+		t.Errorf("the log: got %q, want no %q in it", log.String(), "OPEN MODE")
 	}
 }
 
@@ -206,8 +209,11 @@ func TestCommandLine(t *testing.T) {
 			if code := p.Run(t.Context(), strings.Fields(tc.args), nil, &out, &errout); code != tc.code {
 				t.Errorf("code %d", code)
 			}
-			if !strings.Contains(out.String(), tc.out) || !strings.Contains(errout.String(), tc.errout) {
-				t.Errorf("out %q\nerrout %q", out.String(), errout.String())
+			if !strings.Contains(out.String(), tc.out) {
+				t.Errorf("stdout: got %q, want %q in it", out.String(), tc.out)
+			}
+			if !strings.Contains(errout.String(), tc.errout) {
+				t.Errorf("stderr: got %q, want %q in it", errout.String(), tc.errout)
 			}
 		})
 	}

@@ -34,8 +34,10 @@ func TestAnnounce(t *testing.T) {
 	if err := withdraw[1](); err != nil {
 		t.Error(err)
 	}
-	if left, err := os.ReadDir(dirs[1]); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v %v", left, err)
+	if left, err := os.ReadDir(dirs[1]); err != nil {
+		t.Errorf("ReadDir: got %v, want no error", err)
+	} else if len(left) > 0 {
+		t.Errorf("left behind: %v, want nothing", left)
 	}
 	if _, err := Announce(dirs[:1], stores[0]); err == nil {
 		t.Error("announced in a folder whose parent does not exist")
@@ -79,8 +81,10 @@ func TestKeyIsLostWithAllDisks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found := Find(dirs); len(found) != 1 || !found[0].KeyLost {
-		t.Errorf("found %+v", found)
+	if found := Find(dirs); len(found) != 1 {
+		t.Errorf("found %+v, want one store", found)
+	} else if !found[0].KeyLost {
+		t.Errorf("found %+v, want KeyLost", found[0])
 	}
 	if err := withdraw(); err != nil {
 		t.Error(err)

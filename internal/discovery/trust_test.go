@@ -15,8 +15,10 @@ func TestAnnouncementsOfOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer withdraw()
-	if found := Find(dirs); len(found) != 1 || found[0].OM != "x:1" {
-		t.Errorf("found %+v", found)
+	if found := Find(dirs); len(found) != 1 {
+		t.Errorf("found %+v, want one store", found)
+	} else if found[0].OM != "x:1" {
+		t.Errorf("the store's om: got %q, want %q", found[0].OM, "x:1")
 	}
 	files, _ := filepath.Glob(filepath.Join(dirs[0], ".running-*"))
 	if os.Chown(files[0], 65534, 65534) != nil {
@@ -25,7 +27,9 @@ func TestAnnouncementsOfOthers(t *testing.T) {
 	if found := Find(dirs); len(found) != 0 {
 		t.Errorf("the announcement of a stranger is used: %+v", found)
 	}
-	if err := os.Chown(home, 65534, 65534); err != nil || len(Find(dirs)) != 1 {
-		t.Errorf("the announcement of the folder's owner is not used: %v", err)
+	if err := os.Chown(home, 65534, 65534); err != nil {
+		t.Errorf("Chown: got %v, want no error", err)
+	} else if found := Find(dirs); len(found) != 1 {
+		t.Errorf("found %+v, want the one announcement of the folder's owner", found)
 	}
 }

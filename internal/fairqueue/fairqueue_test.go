@@ -28,8 +28,11 @@ func TestFloodsLeaveRoomForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(1600)
 		first, second := flood(t, q, Class{User: "a"}, 10), flood(t, q, Class{User: "b"}, 10)
-		if first != 1200 || second != 300 {
-			t.Errorf("two floods got %d and %d of 1600, want 1200 and 300", first, second)
+		if first != 1200 {
+			t.Errorf("the first flood got %d of 1600, want 1200", first)
+		}
+		if second != 300 {
+			t.Errorf("the second flood got %d of 1600, want 300", second)
 		}
 		flood(t, q, Class{User: "c"}, 10)
 		if small := flood(t, q, Class{User: "a", Small: true}, 1); small != 75 {
@@ -56,8 +59,11 @@ func TestOnlyNewWorkInAStandingLineIsRefused(t *testing.T) {
 
 		held, _ := q.Acquire(t.Context(), Class{}, 1)
 		time.AfterFunc(time.Hour, held.Release)
-		if _, err := q.Admit(t.Context(), Class{}, 1); !errors.Is(err, ErrBusy) || q.Stats().Refused != 1 {
-			t.Errorf("new work got %v with %+v, want one ErrBusy", err, q.Stats())
+		if _, err := q.Admit(t.Context(), Class{}, 1); !errors.Is(err, ErrBusy) {
+			t.Errorf("new work: got %v, want %v", err, ErrBusy)
+		}
+		if refused := q.Stats().Refused; refused != 1 {
+			t.Errorf("%d requests were refused, want 1", refused)
 		}
 		if _, err := q.Acquire(t.Context(), Class{}, 1); err != nil {
 			t.Errorf("work that has begun: %v", err)
@@ -68,8 +74,10 @@ func TestOnlyNewWorkInAStandingLineIsRefused(t *testing.T) {
 func TestOversizedRequestFitsBesideBorrowedUnits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(1600)
-		if q.Borrow(800) == nil || q.Borrow(1) != nil {
-			t.Error("want exactly half of the capacity to be spare")
+		if q.Borrow(800) == nil {
+			t.Error("800 of 1600 cannot be borrowed, want half of the capacity to be spare")
+		} else if q.Borrow(1) != nil {
+			t.Error("801 of 1600 can be borrowed, want only half of the capacity to be spare")
 		}
 		if _, err := q.Admit(t.Context(), Class{}, 1<<40); err != nil {
 			t.Error(err)

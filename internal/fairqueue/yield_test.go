@@ -40,8 +40,12 @@ func TestALongLineIsRefusedAndDoesNotProlongPauses(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if s := q.Stats(); s.Refused != 85 || s.Used != 0 {
-			t.Errorf("want all refused but three running and twelve paused requests, and nothing used, got %+v", s)
+		s := q.Stats()
+		if s.Refused != 85 {
+			t.Errorf("%d requests were refused, want 85: all but three running and twelve paused ones", s.Refused)
+		}
+		if s.Used != 0 {
+			t.Errorf("used units: got %v, want 0", s.Used)
 		}
 	})
 }

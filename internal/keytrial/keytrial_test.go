@@ -69,8 +69,10 @@ func TestTrialWithoutAnAnswerDoesNotPass(t *testing.T) {
 			t.Errorf("without a gateway: %v", err)
 		}
 		running = []*ompb.AnnounceGateway{{Name: "silent"}}
-		if failures, err := Try(t.Context(), samples, poll); err != nil || len(failures) != 1 {
-			t.Errorf("with a silent gateway: %v, %v", failures, err)
+		if failures, err := Try(t.Context(), samples, poll); err != nil {
+			t.Errorf("with a silent gateway: got %v, want no error", err)
+		} else if len(failures) != 1 {
+			t.Errorf("with a silent gateway: got the failures %v, want one", failures)
 		}
 	})
 }
@@ -87,7 +89,9 @@ func TestTrialNamesEveryGatewayThatFails(t *testing.T) {
 		answer(trials, "b", newer)
 		return trials.Poll(question, []*ompb.AnnounceGateway{{Name: "a"}, {Name: "b"}}), nil
 	})
-	if err != nil || len(failures) != 2 {
-		t.Errorf("%v, %v", failures, err)
+	if err != nil {
+		t.Errorf("Try: got %v, want no error", err)
+	} else if len(failures) != 2 {
+		t.Errorf("got the failures %v, want two", failures)
 	}
 }

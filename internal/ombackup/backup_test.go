@@ -75,18 +75,24 @@ func TestFetch(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := io.ReadAll(stream)
-	if err := errors.Join(err, stream.Close()); err != nil || !bytes.Equal(got, om.state) {
-		t.Errorf("%d bytes of %d came back, %v", len(got), len(om.state), err)
+	if err := errors.Join(err, stream.Close()); err != nil {
+		t.Errorf("reading the backup: got %v, want no error", err)
+	} else if !bytes.Equal(got, om.state) {
+		t.Errorf("the backup: got %d bytes that differ from the %d wanted", len(got), len(om.state))
 	}
-	if path, _, err := Fetch(t.Context(), om, &ompb.GetBackup{Have: 7}, dir, nil); err != nil || path != "" {
-		t.Errorf("nothing changed, and there is %q, %v", path, err)
+	if path, _, err := Fetch(t.Context(), om, &ompb.GetBackup{Have: 7}, dir, nil); err != nil {
+		t.Errorf("Fetch when nothing changed: got %v, want no error", err)
+	} else if path != "" {
+		t.Errorf("nothing changed: got the file %q, want none", path)
 	}
 	om.lost = true
 	if _, _, err := Fetch(t.Context(), om, &ompb.GetBackup{}, dir, nil); err == nil {
 		t.Error("Fetch succeeded although om was lost, want an error")
 	}
-	if all, err := os.ReadDir(dir); err != nil || len(all) != 1 {
-		t.Errorf("an interrupted copy left something: %v, %v", all, err)
+	if all, err := os.ReadDir(dir); err != nil {
+		t.Errorf("ReadDir: got %v, want no error", err)
+	} else if len(all) != 1 {
+		t.Errorf("after an interrupted copy: got the files %v, want only the earlier one", all)
 	}
 }
 
@@ -206,8 +212,10 @@ func TestKeep(t *testing.T) {
 			if !slices.Equal(left, []uint64{1, 2, 4, 5}) {
 				t.Errorf("%v are left", left)
 			}
-			if _, h, _, err := Find(dir); err != nil || h.Index != 5 {
-				t.Errorf("entry %d would be restored, %v", h.Index, err)
+			if _, h, _, err := Find(dir); err != nil {
+				t.Errorf("Find: got %v, want no error", err)
+			} else if h.Index != 5 {
+				t.Errorf("entry %d would be restored, want 5", h.Index)
 			}
 		})
 	}
@@ -219,7 +227,9 @@ func TestNoRoom(t *testing.T) {
 	if _, err := om.spool.Read(t.Context(), &ompb.GetBackup{}, om.index); ozerr.CodeOf(err) != ozerr.Unavailable {
 		t.Errorf("a backup on a full disk: %v", err)
 	}
-	if left, err := os.ReadDir(om.spool.dir); err != nil || len(left) > 0 {
-		t.Errorf("left over: %v, %v", left, err)
+	if left, err := os.ReadDir(om.spool.dir); err != nil {
+		t.Errorf("ReadDir: got %v, want no error", err)
+	} else if len(left) > 0 {
+		t.Errorf("left over: %v, want nothing", left)
 	}
 }

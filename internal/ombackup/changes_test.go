@@ -133,8 +133,10 @@ func TestNewBaseIsDue(t *testing.T) {
 	if err := Prune(dir, 1); err != nil {
 		t.Fatal(err)
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
-		t.Errorf("left are %v, %v", left, err)
+	if left, err := os.ReadDir(dir); err != nil {
+		t.Errorf("ReadDir: got %v, want no error", err)
+	} else if len(left) != 2 {
+		t.Errorf("left are %v, want two files", left)
 	}
 }
 
@@ -163,8 +165,12 @@ func TestAFlippedBitDisplacesNoBackup(t *testing.T) {
 			t.Fatalf("bit %d: the newest base is %s", bit, c.Base.Path)
 		}
 		err := Prune(dir, 2)
-		if left, _ := filepath.Glob(dir + "/*"); err != nil || !slices.Equal(left, []string{oldest, newest}) {
-			t.Fatalf("bit %d: %v are left, %v", bit, left, err)
+		left, _ := filepath.Glob(dir + "/*")
+		if err != nil {
+			t.Fatalf("bit %d: Prune: got %v, want no error", bit, err)
+		}
+		if !slices.Equal(left, []string{oldest, newest}) {
+			t.Fatalf("bit %d: %v are left, want %s and %s", bit, left, oldest, newest)
 		}
 	}
 }

@@ -108,8 +108,11 @@ func TestLongCallsOfEqualMembersAreNotSlow(t *testing.T) {
 			time.Sleep(15 * time.Second)
 		}
 		callers.Wait()
-		if len(s.Slow()) > 0 || s.tested.Load() > 0 {
-			t.Errorf("%v are slow, after %d tests", s.Slow(), s.tested.Load())
+		if slow := s.Slow(); len(slow) > 0 {
+			t.Errorf("%v are slow, want none", slow)
+		}
+		if tests := s.tested.Load(); tests > 0 {
+			t.Errorf("got %d tests, want none", tests)
 		}
 	})
 }
@@ -153,8 +156,8 @@ func TestSlowMemberReturnsOnlyAfterTests(t *testing.T) {
 			s.Begin(Source{"b", Reads}).End(1, true)
 			time.Sleep(10 * time.Second)
 		}
-		if s.tested.Load() != before {
-			t.Error("tests wake the disks of a store without writes")
+		if after := s.tested.Load(); after != before {
+			t.Errorf("%d tests woke the disks of a store without writes, want none", after-before)
 		}
 
 		s.testTime.Store(0)
@@ -174,8 +177,12 @@ func TestNoMemberStaysOutForGood(t *testing.T) {
 			s.testTime.Store(int64(time.Second))
 			before := s.load(20*time.Second, time.Second, ms)
 			mend(s)
-			if after := s.load(time.Minute, 50*ms, 50*ms); before != "a" || after != "" {
-				t.Errorf("%s: %q was slow, and %q still is", name, before, after)
+			after := s.load(time.Minute, 50*ms, 50*ms)
+			if before != "a" {
+				t.Errorf("%s: %q was slow, want a", name, before)
+			}
+			if after != "" {
+				t.Errorf("%s: %q is still slow, want none", name, after)
 			}
 		})
 	}

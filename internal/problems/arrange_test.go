@@ -13,8 +13,11 @@ func TestEachKindIsDeclaredOnceAndInFull(t *testing.T) {
 		if _, first := e.Kind.lookUp(); first != i {
 			t.Errorf("%s is declared twice", e.Kind)
 		}
-		if e.Severity == ompb.Problem_NONE || slices.Contains([]string{e.Title, e.Meaning, e.Advice}, "") {
-			t.Errorf("%s is incomplete: %+v", e.Kind, e)
+		if e.Severity == ompb.Problem_NONE {
+			t.Errorf("%s has the severity NONE, want another", e.Kind)
+		}
+		if slices.Contains([]string{e.Title, e.Meaning, e.Advice}, "") {
+			t.Errorf("%s is incomplete: got %+v, want a title, a meaning and advice", e.Kind, e)
 		}
 	}
 }

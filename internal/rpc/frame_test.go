@@ -20,8 +20,11 @@ func TestHeaderRoundTrip(t *testing.T) {
 		var b [headerLen]byte
 		h.put(b[:])
 		got, err := parseHeader(b[:])
-		if err != nil || !reflect.DeepEqual(got, h) {
-			t.Fatalf("got %+v, %v, want %+v", got, err, h)
+		if err != nil {
+			t.Fatalf("parsing %+v: got %v, want no error", h, err)
+		}
+		if !reflect.DeepEqual(got, h) {
+			t.Fatalf("got %+v, want %+v", got, h)
 		}
 		for i := range b {
 			damaged := b

@@ -112,8 +112,10 @@ func TestLastAnswerOutlastsTheNameServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	const noSuchName = 3
-	if dialNewPort(func(c net.Conn) { answerQuery(c, noSuchName) }) == nil || dialNewPort(fail) == nil {
-		t.Error("a name that no longer exists was not forgotten")
+	if dialNewPort(func(c net.Conn) { answerQuery(c, noSuchName) }) == nil {
+		t.Error("dialing a name that no longer exists succeeded, want an error")
+	} else if dialNewPort(fail) == nil {
+		t.Error("a name that no longer exists was not forgotten: dialing succeeded while the name server failed")
 	}
 }
 
@@ -144,11 +146,15 @@ func TestOnlyAMachineWithoutAnswerIsUnreachable(t *testing.T) {
 	if err := call(-1); !IsUnreachable(err) {
 		t.Errorf("no connection in time: %v", err)
 	}
-	if err := call(time.Minute); err == nil || IsUnreachable(err) {
-		t.Errorf("a frozen server: %v", err)
+	if err := call(time.Minute); err == nil {
+		t.Error("a frozen server: the call succeeded, want an error")
+	} else if IsUnreachable(err) {
+		t.Errorf("a frozen server: got %v, want an error that does not count as unreachable", err)
 	}
 	_ = frozen.Close()
-	if err := call(time.Minute); err == nil || IsUnreachable(err) {
-		t.Errorf("a stopped server: %v", err)
+	if err := call(time.Minute); err == nil {
+		t.Error("a stopped server: the call succeeded, want an error")
+	} else if IsUnreachable(err) {
+		t.Errorf("a stopped server: got %v, want an error that does not count as unreachable", err)
 	}
 }

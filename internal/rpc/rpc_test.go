@@ -129,16 +129,22 @@ func TestUnary(t *testing.T) {
 	err := c.Call(ctx, "fail", &commonpb.Node{}, &got)
 	wantCode(t, err, ozerr.NotLeader)
 	var e *ozerr.Error
-	if !errors.As(err, &e) || e.Detail != "om2:9862" {
-		t.Fatalf("got %+v", e)
+	if !errors.As(err, &e) {
+		t.Fatalf("got %v, want an *ozerr.Error", err)
+	}
+	if e.Detail != "om2:9862" {
+		t.Fatalf("the error's detail: got %q, want %q", e.Detail, "om2:9862")
 	}
 	wantCode(t, c.Call(ctx, "panic", &commonpb.Node{}, &got), ozerr.Internal)
 	wantCode(t, c.Call(ctx, "no such", &commonpb.Node{}, &got), ozerr.NotSupported)
 	big := &commonpb.Node{Id: strings.Repeat("x", MaxMessage)}
 	wantCode(t, c.Call(ctx, "echo", big, &got), ozerr.InvalidArgument)
 	big.Id = big.Id[:MaxMessage-100]
-	if err := c.Call(ctx, "echo", big, &got); err != nil || got.Id != big.Id {
-		t.Fatalf("a message of almost the limit: %v", err)
+	if err := c.Call(ctx, "echo", big, &got); err != nil {
+		t.Fatalf("a message of almost the limit: got %v, want no error", err)
+	}
+	if got.Id != big.Id {
+		t.Fatalf("a message of almost the limit: got %d bytes that differ from the %d wanted", len(got.Id), len(big.Id))
 	}
 }
 
@@ -160,8 +166,11 @@ func TestTracedCall(t *testing.T) {
 				t.Fatal(err)
 			}
 			id := trace.SpanContextFromContext(ctx).TraceID().String()
-			if got.Id != "req 1" || strings.Contains(got.Host, id) != (traces != nil) {
-				t.Errorf("request %q, span %q, want trace %s", got.Id, got.Host, id)
+			if got.Id != "req 1" {
+				t.Errorf("the request id: got %q, want %q", got.Id, "req 1")
+			}
+			if strings.Contains(got.Host, id) != (traces != nil) {
+				t.Errorf("got the span %q, want trace %s in it: %t", got.Host, id, traces != nil)
 			}
 		})
 	}
@@ -303,8 +312,11 @@ func TestServerCloseLetsCallsEnd(t *testing.T) {
 	for c.Call(within(t, time.Minute), "echo", &commonpb.Node{}, nil) == nil { // until the server is closing
 	}
 	close(goOn)
-	if err := <-result; err != nil || got.Id != "done" {
-		t.Fatalf("the call under way got %v, %v", &got, err)
+	if err := <-result; err != nil {
+		t.Fatalf("the call under way: got %v, want no error", err)
+	}
+	if got.Id != "done" {
+		t.Fatalf("the answer to the call under way: got %q, want %q", got.Id, "done")
 	}
 	<-closed
 }
@@ -442,7 +454,7 @@ func TestIdleServerDropsSilentPeers(t *testing.T) {
 		}
 	}
 	if errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), "timeout") {
-		t.Fatal("the silent connection was kept")
+		t.Fatalf("the silent connection was kept: got %v, want it closed before the timeout", err)
 	}
 }
 
@@ -450,7 +462,7 @@ func TestPeerOfAnOlderBuildIsNamed(t *testing.T) {
 	for _, mode := range []byte{modeOpen, modeSecure} {
 		err := expectPreface(bytes.NewReader([]byte{'M', 'O', 'Z', 'R', 0, 1, 0, mode}), mode)
 		if err == nil || !strings.Contains(err.Error(), "unpublished build") {
-			t.Errorf("mode %d: %v", mode, err)
+			t.Errorf("mode %d: got %v, want an error with %q", mode, err, "unpublished build")
 		}
 	}
 }
@@ -576,8 +588,10 @@ func TestLimitOfConnections(t *testing.T) {
 	}
 	defer nc.Close()
 	_ = nc.SetReadDeadline(time.Now().Add(time.Minute))
-	if n, err := io.Copy(io.Discard, nc); n > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("%d bytes, %v", n, err)
+	if n, err := io.Copy(io.Discard, nc); n > 0 {
+		t.Errorf("the second connection got %d bytes, want none", n)
+	} else if errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the second connection: got %v, want it closed", err)
 	}
 	if err := c.Call(within(t, time.Minute), "echo", &commonpb.Node{}, nil); err != nil {
 		t.Error(err)
@@ -591,8 +605,10 @@ func TestGreeting(t *testing.T) {
 	greetings := 0
 	c := startClient(t, ts.addr, ClientOptions{Greet: func(ctx context.Context, call Call) error {
 		var n commonpb.Node
-		if err := call(ctx, "echo", &commonpb.Node{Id: "hello"}, &n); err != nil || n.Id != "hello" {
-			t.Errorf("the greeting was answered with %v, %v", &n, err)
+		if err := call(ctx, "echo", &commonpb.Node{Id: "hello"}, &n); err != nil {
+			t.Errorf("the greeting: got %v, want no error", err)
+		} else if n.Id != "hello" {
+			t.Errorf("the answer to the greeting: got %q, want %q", n.Id, "hello")
 		}
 		if greetings++; greetings == 1 {
 			return refuse
@@ -619,8 +635,11 @@ func TestLocalAndIdle(t *testing.T) {
 	var calling sync.WaitGroup
 	calling.Go(func() { _ = c.Call(ctx, "hang", &commonpb.Node{}, &commonpb.Node{}) })
 	<-server.hanging
-	if !c.Local() || c.Idle() {
-		t.Errorf("during a call on loopback: local %v, idle %v", c.Local(), c.Idle())
+	if !c.Local() {
+		t.Error("during a call on loopback: Local is false, want true")
+	}
+	if c.Idle() {
+		t.Error("during a call on loopback: Idle is true, want false")
 	}
 	cancel()
 	calling.Wait()

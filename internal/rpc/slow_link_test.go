@@ -103,8 +103,12 @@ func TestSlowPayloadsShowTheirProgress(t *testing.T) {
 	} {
 		overSlowLink(t, func(t *testing.T, c *Client) {
 			_, err := call(t.Context(), c)
-			if silent := time.Since(c.LastSlowTransfer()); err != nil || silent > 2*time.Second {
-				t.Errorf("%s: want success and recent progress, got %v and progress %v ago", name, err, silent)
+			silent := time.Since(c.LastSlowTransfer())
+			if err != nil {
+				t.Errorf("%s: got %v, want no error", name, err)
+			}
+			if silent > 2*time.Second {
+				t.Errorf("%s: the last progress was %v ago, want at most 2s", name, silent)
 			}
 			time.Sleep(time.Minute)
 			if silent := time.Since(c.LastSlowTransfer()); silent < time.Minute {

@@ -74,11 +74,17 @@ func TestSecure(t *testing.T) {
 			for range 3 { // after a failed dial, the following calls may get another error
 				var got commonpb.Node
 				err := cl.Call(within(t, time.Minute), "echo", &commonpb.Node{Id: "n"}, &got)
-				if c.want == "" && (err != nil || got.Id != "n") {
-					t.Fatalf("got %v, %v", &got, err)
+				if c.want == "" && err != nil {
+					t.Fatalf("echo: got %v, want no error", err)
 				}
-				if c.want != "" && (!errors.Is(err, c.want) || !strings.Contains(err.Error(), c.message)) {
-					t.Fatalf("got %v, want %s with %q", err, c.want, c.message)
+				if c.want == "" && got.Id != "n" {
+					t.Fatalf("echo: got %q, want %q", got.Id, "n")
+				}
+				if c.want != "" && !errors.Is(err, c.want) {
+					t.Fatalf("echo: got %v, want %v", err, c.want)
+				}
+				if c.want != "" && !strings.Contains(err.Error(), c.message) {
+					t.Fatalf("echo: got %v, want an error with %q", err, c.message)
 				}
 			}
 		})
@@ -95,15 +101,19 @@ func TestSecureBulk(t *testing.T) {
 			in := bytes.Repeat([]byte{7}, size)
 			var resp dnpb.ReadResponse
 			_, err := c.CallBulk(within(t, time.Minute), "write", &dnpb.WriteRequest{BlockLength: uint64(size)}, in, &resp, nil)
-			if err != nil || resp.BlockLength != uint64(size) {
-				t.Errorf("%d of %d bytes arrived, %v", resp.BlockLength, size, err)
+			if err != nil {
+				t.Errorf("writing %d bytes: got %v, want no error", size, err)
+			} else if resp.BlockLength != uint64(size) {
+				t.Errorf("%d bytes arrived, want %d", resp.BlockLength, size)
 			}
 		})
 		wg.Go(func() {
 			buf := make([]byte, size)
 			got, err := c.CallBulk(within(t, time.Minute), "read", &dnpb.ReadRequest{Offset: 9, Length: uint64(size)}, nil, &dnpb.ReadResponse{}, buf)
-			if err != nil || !bytes.Equal(got, bytes.Repeat([]byte{9}, size)) {
-				t.Errorf("%d of %d bytes came back, %v", len(got), size, err)
+			if err != nil {
+				t.Errorf("reading %d bytes: got %v, want no error", size, err)
+			} else if !bytes.Equal(got, bytes.Repeat([]byte{9}, size)) {
+				t.Errorf("got %d bytes that differ from the %d wanted", len(got), size)
 			}
 		})
 	}
@@ -311,8 +321,10 @@ func TestManyHandshakes(t *testing.T) {
 	for range maxHandshakes + 20 {
 		_, _ = io.ReadFull(dial(t, ts.addr), make([]byte, prefaceLen)) // waits until the server has accepted the connection
 	}
-	if _, err := first.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the oldest unauthenticated connection is still open: %v", err)
+	if _, err := first.Read(make([]byte, 1)); err == nil {
+		t.Error("the oldest unauthenticated connection could be read, want it closed")
+	} else if errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the oldest unauthenticated connection: got %v, want it closed", err)
 	}
 	c := startClient(t, ts.addr, ClientOptions{Key: keyA, DialTimeout: 30 * time.Second})
 	if err := c.Call(within(t, time.Minute), "echo", &commonpb.Node{}, &commonpb.Node{}); err != nil {

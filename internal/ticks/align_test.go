@@ -15,8 +15,12 @@ func TestPausesEndOnTheClock(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) { // the clock begins at midnight
 			time.Sleep(c.past)
-			if next, about := UntilNext(time.Second), AlignedInterval(time.Second); next != c.next || about != c.about {
-				t.Errorf("%v past a second: want %v and %v, got %v and %v", c.past, c.next, c.about, next, about)
+			next, about := UntilNext(time.Second), AlignedInterval(time.Second)
+			if next != c.next {
+				t.Errorf("UntilNext at %v past a second: got %v, want %v", c.past, next, c.next)
+			}
+			if about != c.about {
+				t.Errorf("AlignedInterval at %v past a second: got %v, want %v", c.past, about, c.about)
 			}
 		})
 	}

@@ -18,8 +18,11 @@ func TestWait(t *testing.T) {
 			ok      bool
 		}{{time.Hour, 0, true}, {3 * time.Second, 3 * time.Second, true}, {time.Hour, 7 * time.Second, false}} {
 			begun := time.Now()
-			if ok := Wait(ctx, step.d, wake); ok != step.ok || time.Since(begun) != step.took {
-				t.Errorf("%v: %t after %v, want %t after %v", step.d, ok, time.Since(begun), step.ok, step.took)
+			if ok := Wait(ctx, step.d, wake); ok != step.ok {
+				t.Errorf("Wait(%v): got %v, want %v", step.d, ok, step.ok)
+			}
+			if took := time.Since(begun); took != step.took {
+				t.Errorf("Wait(%v) took %v, want %v", step.d, took, step.took)
 			}
 		}
 	})
@@ -51,8 +54,11 @@ func TestLoopsShareTheirTicks(t *testing.T) {
 			var last time.Time
 			for last = range Every(ctx, time.Second) {
 			}
-			if last.IsZero() || last.Nanosecond() != 0 {
-				t.Errorf("a loop that began after %v still ticks at %v", late, last)
+			if last.IsZero() {
+				t.Errorf("a loop that began after %v never ticked", late)
+			}
+			if last.Nanosecond() != 0 {
+				t.Errorf("a loop that began after %v still ticks at %v, want a whole second", late, last)
 			}
 		})
 	}

@@ -30,17 +30,29 @@ func TestTraceCrossesProcesses(t *testing.T) {
 	request.End(nil)
 
 	here, other := recorded[0].Ended(), recorded[1].Ended()
-	if len(here) != 2 || len(other) != 1 {
-		t.Fatalf("%d and %d spans", len(here), len(other))
+	if len(here) != 2 {
+		t.Fatalf("spans of this process: got %v, want 2", len(here))
 	}
-	if got := here[1].Parent().SpanID().String(); got != client[36:52] || here[1].Name() != "GetObject" {
-		t.Errorf("the request %s is below %s", here[1].Name(), got)
+	if len(other) != 1 {
+		t.Fatalf("spans of the other process: got %v, want 1", len(other))
 	}
-	if here[0].Parent().SpanID() != here[1].SpanContext().SpanID() || other[0].Parent().SpanID() != here[0].SpanContext().SpanID() {
-		t.Error("the spans are not connected")
+	if got := here[1].Parent().SpanID().String(); got != client[36:52] {
+		t.Errorf("the request's parent: got %v, want %v", got, client[36:52])
 	}
-	if got := other[0].SpanContext().TraceID().String(); got != client[3:35] || other[0].SpanKind() != trace.SpanKindServer {
-		t.Errorf("the other process has %s in trace %s", other[0].SpanKind(), got)
+	if got := here[1].Name(); got != "GetObject" {
+		t.Errorf("the request is named %s, want GetObject", got)
+	}
+	if got, want := here[0].Parent().SpanID(), here[1].SpanContext().SpanID(); got != want {
+		t.Errorf("the call is below span %s, want the request's, %s", got, want)
+	}
+	if got, want := other[0].Parent().SpanID(), here[0].SpanContext().SpanID(); got != want {
+		t.Errorf("the other process is below span %s, want the call's, %s", got, want)
+	}
+	if got := other[0].SpanContext().TraceID().String(); got != client[3:35] {
+		t.Errorf("the trace of the other process: got %v, want %v", got, client[3:35])
+	}
+	if got := other[0].SpanKind(); got != trace.SpanKindServer {
+		t.Errorf("the other process has a span of the kind %s, want %s", got, trace.SpanKindServer)
 	}
 }
 
@@ -53,8 +65,8 @@ func TestOff(t *testing.T) {
 	for _, ctx := range []context.Context{unsampled, off} {
 		if n := testing.AllocsPerRun(100, func() {
 			ctx, span := StartCall(ctx, "om.Submit", "om:9862")
-			if Parent(ctx) != "" {
-				t.Error("the call carries a span")
+			if got := Parent(ctx); got != "" {
+				t.Errorf("the call carries the span %q, want none", got)
 			}
 			span.SetInt("bytes", 1)
 			span.End(nil)

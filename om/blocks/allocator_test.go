@@ -34,8 +34,11 @@ func TestDatanodeFillsWhileAContainerIsCreated(t *testing.T) {
 		return &ompb.Response{Result: &ompb.Response_Container{Container: c}}, nil
 	})
 	_, err := a.lease(t.Context(), allocRequest{count: 1, replication: "ONE", factor: 1, minReplicas: 1})
-	if !errors.Is(err, ozerr.DiskFull) || created != 1 {
-		t.Errorf("after %d containers: %v", created, err)
+	if !errors.Is(err, ozerr.DiskFull) {
+		t.Errorf("lease: got %v, want %v", err, ozerr.DiskFull)
+	}
+	if created != 1 {
+		t.Errorf("created containers: got %v, want 1", created)
 	}
 }
 

@@ -23,15 +23,20 @@ func TestAContainerIsClosedOnlyAfterAllItsReplicas(t *testing.T) {
 		})
 		c.add(&ompb.ContainerInfo{Id: 1, Nodes: []string{"a", "b", "c"}})
 		for node := range strings.FieldsSeq(order) {
-			if err := c.step(t.Context()); err != nil || closed {
-				t.Fatalf("the container is closed before the replica on %s: %v", node, err)
+			if err := c.step(t.Context()); err != nil {
+				t.Fatalf("the step before the replica on %s is closed: got %v, want no error", node, err)
+			}
+			if closed {
+				t.Fatalf("the container is closed before the replica on %s", node)
 			}
 			for _, o := range orders.Pending(node, time.Now(), 8) {
 				orders.Done(node, []uint64{o.Id})
 			}
 		}
-		if err := c.step(t.Context()); err != nil || !closed {
-			t.Errorf("the container stays open: %v", err)
+		if err := c.step(t.Context()); err != nil {
+			t.Errorf("the last step: got %v, want no error", err)
+		} else if !closed {
+			t.Error("the container stays open, want it closed")
 		}
 	}
 }
@@ -49,8 +54,10 @@ func TestClosingDoesNotWaitForAFailedDisk(t *testing.T) {
 	for _, allFailed := range []bool{false, true} {
 		disks := []*dnpb.Disk{{Failed: true}, {Failed: allFailed}}
 		view.Heartbeat(&dnpb.Heartbeat{Node: nodes.Get("b").Node, Disks: disks})
-		if err := c.step(t.Context()); err != nil || closed != allFailed {
-			t.Errorf("all disks failed: %t, closed: %t, error: %v", allFailed, closed, err)
+		if err := c.step(t.Context()); err != nil {
+			t.Errorf("all disks failed: %t: got %v, want no error", allFailed, err)
+		} else if closed != allFailed {
+			t.Errorf("all disks failed: %t; closed: got %v, want %v", allFailed, closed, allFailed)
 		}
 	}
 }

@@ -104,8 +104,12 @@ func TestReadersKeepFreedBlocks(t *testing.T) {
 		t.Errorf("%v are deleted after the client fell silent", got)
 	}
 	keep(24 * time.Hour)
-	if row := (&ompb.DeletedBlock{Id: read, DeletedNs: began.UnixNano()}); g.readers.has(row, began.Add(maxKept), 0) || !g.readers.has(row, began.Add(maxKept-1), 0) {
-		t.Error("a reader does not keep a block for exactly a day")
+	row := (&ompb.DeletedBlock{Id: read, DeletedNs: began.UnixNano()})
+	if g.readers.has(row, began.Add(maxKept), 0) {
+		t.Error("a reader still keeps a block after a day, want exactly a day")
+	}
+	if !g.readers.has(row, began.Add(maxKept-1), 0) {
+		t.Error("a reader no longer keeps a block just before a day is over, want exactly a day")
 	}
 }
 
@@ -184,14 +188,18 @@ func TestShortGrace(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.SetShort(true)
-	if got := collectedAt(t, g, node, now.Add(ShortGrace)); len(got) != 1 || got[0] != blocks[1].Local {
-		t.Errorf("%v are deleted", got)
+	if got := collectedAt(t, g, node, now.Add(ShortGrace)); len(got) != 1 {
+		t.Errorf("%v are deleted, want one block", got)
+	} else if got[0] != blocks[1].Local {
+		t.Errorf("the deleted block: got %v, want %v", got[0], blocks[1].Local)
 	}
 	g, node, _ = freed(t)
 	m, g.cfg.DeleteLimit = &Manager{gc: g}, 1
 	for _, want := range []bool{true, false} {
-		if err := g.step(t.Context(), now.Add(2*time.Hour), node.View); err != nil || m.SetShort(false) != want {
-			t.Errorf("another step at once: %v, want %v; %v", !want, want, err)
+		if err := g.step(t.Context(), now.Add(2*time.Hour), node.View); err != nil {
+			t.Errorf("step: got %v, want no error", err)
+		} else if got := m.SetShort(false); got != want {
+			t.Errorf("another step at once: got %t, want %t", got, want)
 		}
 	}
 }
@@ -223,8 +231,10 @@ func TestNewLeaderAwaitsReadersWhileSpaceIsShort(t *testing.T) {
 	g.isSpaceShort, g.readers.since = true, elected
 	for _, age := range []time.Duration{0, ShortGrace - 1, ShortGrace} {
 		err := g.step(t.Context(), elected.Add(age), node.View)
-		if err != nil || (g.backlog > 0) != (age == ShortGrace) {
-			t.Errorf("%v after the election, %d blocks are deleted: %v", age, g.backlog, err)
+		if err != nil {
+			t.Errorf("the step %v after the election: got %v, want no error", age, err)
+		} else if (g.backlog > 0) != (age == ShortGrace) {
+			t.Errorf("%v after the election, %d blocks are deleted, want some exactly from %v on", age, g.backlog, ShortGrace)
 		}
 	}
 }

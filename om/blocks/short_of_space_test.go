@@ -44,8 +44,12 @@ func TestWritersWaitWhileSpaceIsFreed(t *testing.T) {
 				}
 				return &ompb.BlockLeases{}, nil
 			})
-			if took := time.Since(began); !errors.Is(err, c.want) || took > c.within {
-				t.Errorf("%s: %v after %v, want %v within %v", name, err, took, c.want, c.within)
+			took := time.Since(began)
+			if !errors.Is(err, c.want) {
+				t.Errorf("%s: got %v, want %v", name, err, c.want)
+			}
+			if took > c.within {
+				t.Errorf("%s: took %v, want at most %v", name, took, c.within)
 			}
 		})
 	}

@@ -50,8 +50,11 @@ func TestSlowDiskIsAvoidedOnlyWithFullRedundancy(t *testing.T) {
 			for _, n := range l.Replicas {
 				used = used || n.Id == "slow"
 			}
-			if used != c.used || len(l.Replicas) != c.holders {
-				t.Fatalf("%+v: got %v", c, l)
+			if used != c.used {
+				t.Fatalf("%+v: the slow node is used: got %v, want %v", c, used, c.used)
+			}
+			if len(l.Replicas) != c.holders {
+				t.Fatalf("%+v: got the replicas %v, want %d", c, l.Replicas, c.holders)
 			}
 		}
 	}

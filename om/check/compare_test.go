@@ -26,7 +26,9 @@ func TestUnreadableIndexIsNoLostBlock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(flaws) != 1 || flaws[0].kind != KindUnchecked {
-		t.Errorf("got the flaws %v, want one of the kind %s", flaws, KindUnchecked)
+	if len(flaws) != 1 {
+		t.Errorf("got the flaws %v, want one", flaws)
+	} else if flaws[0].kind != KindUnchecked {
+		t.Errorf("the kind of the flaw: got %v, want %v", flaws[0].kind, KindUnchecked)
 	}
 }

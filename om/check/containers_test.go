@@ -23,8 +23,10 @@ func TestAnUnknownContainerStaysWhileADatanodeIsAway(t *testing.T) {
 	}
 	for all, want := range map[bool]int{false: 1, true: 0} {
 		d := &data{metadata: &metadata{}, store: noContainers{allHaveReported: all}, options: Options{Last: last}}
-		if err := d.findUnknownContainers(t.Context()); err != nil || d.findings.count[ompb.Finding_ERROR] != want {
-			t.Errorf("all have reported: %v; the findings are %v, %v", all, d.findings.list, err)
+		if err := d.findUnknownContainers(t.Context()); err != nil {
+			t.Errorf("all have reported: %t: got %v, want no error", all, err)
+		} else if d.findings.count[ompb.Finding_ERROR] != want {
+			t.Errorf("all have reported: %t; got %d errors, want %d: %v", all, d.findings.count[ompb.Finding_ERROR], want, d.findings.list)
 		}
 	}
 }

@@ -89,8 +89,10 @@ func TestPiecesThatDoNotFit(t *testing.T) {
 			for _, f := range flaws {
 				got = append(got, fmt.Sprint(f.severity, " ", f.kind, " ", f.node))
 			}
-			if fmt.Sprint(got) != c.want || err != nil {
-				t.Errorf("the flaws are %v, %v; want %s", got, err, c.want)
+			if err != nil {
+				t.Errorf("looking for flaws: got %v, want no error", err)
+			} else if fmt.Sprint(got) != c.want {
+				t.Errorf("the flaws are %v, want %s", got, c.want)
 			}
 		})
 	}

@@ -25,8 +25,11 @@ func TestOnlyCopiesThatOMHasMissedFailACheck(t *testing.T) {
 			d.reportFlaw(1, flaw{ompb.Finding_WARNING, KindRedundancy, node, "lacks blocks"}, 1)
 		}
 		d.reportFlaw(1, flaw{ompb.Finding_ERROR, KindLostBlocks, "", "lost"}, 1)
-		if d.count[ompb.Finding_WARNING] != warnings || d.count[ompb.Finding_ERROR] != 1 {
-			t.Errorf("om knew: %v; the findings are %v", known, d.findings.list)
+		if d.count[ompb.Finding_WARNING] != warnings {
+			t.Errorf("om knew: %v; got %d warnings, want %d: %v", known, d.count[ompb.Finding_WARNING], warnings, d.findings.list)
+		}
+		if d.count[ompb.Finding_ERROR] != 1 {
+			t.Errorf("om knew: %v; got %d errors, want 1: %v", known, d.count[ompb.Finding_ERROR], d.findings.list)
 		}
 	}
 }

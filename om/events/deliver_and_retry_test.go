@@ -267,8 +267,10 @@ func TestNotificationsSurviveARestart(t *testing.T) {
 func TestNotificationsToUnknownTargets(t *testing.T) {
 	f := newFixture(t, targets("hook=webhook:http://127.0.0.1:1/"))
 	_, err := f.c.SetBucket(t.Context(), f.bucket, client.BucketChange{Document: notificationDocument(t, "hook", "other")}, "")
-	if !errors.Is(err, ozerr.InvalidArgument) || !strings.Contains(err.Error(), "arn:ozone:s3:::other") {
-		t.Errorf("%v", err)
+	if !errors.Is(err, ozerr.InvalidArgument) {
+		t.Errorf("SetBucket: got %v, want %v", err, ozerr.InvalidArgument)
+	} else if !strings.Contains(err.Error(), "arn:ozone:s3:::other") {
+		t.Errorf("SetBucket: got %v, want an error with %q", err, "arn:ozone:s3:::other")
 	}
 }
 

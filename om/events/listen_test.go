@@ -12,8 +12,10 @@ import (
 
 func TestRecent(t *testing.T) {
 	var r Recent
-	if events, last, _ := r.since(0); len(events) != 0 || last != 1 {
-		t.Errorf("empty: %d events up to %d", len(events), last)
+	if events, last, _ := r.since(0); len(events) != 0 {
+		t.Errorf("events while empty: got %v, want 0", len(events))
+	} else if last != 1 {
+		t.Errorf("the last index while empty: got %v, want 1", last)
 	}
 	_, _, more := r.since(0)
 	const added = maxRecent + 10
@@ -38,8 +40,10 @@ func TestRecent(t *testing.T) {
 	if last != added+1 {
 		t.Errorf("last index: got %v, want %v", last, added+1)
 	}
-	if events, _, _ := r.since(1); len(events) != maxRecent || events[0].Index != 12 {
-		t.Errorf("%d events, the first is %v", len(events), events[0])
+	if events, _, _ := r.since(1); len(events) != maxRecent {
+		t.Errorf("events: got %v, want %v", len(events), maxRecent)
+	} else if events[0].Index != 12 {
+		t.Errorf("the index of the first event: got %v, want 12", events[0].Index)
 	}
 }
 

@@ -120,8 +120,10 @@ func TestOpenRefuses(t *testing.T) {
 		t.Error("Open accepts two targets with the same name")
 	}
 	for _, spec := range []string{"a=webhook:http://user:secret@host:x/", "a=kafka://user:secret@host:x/topic", "a=amqp://user:secret@host/"} {
-		if _, err := Open([]string{spec}, nil); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%v", err)
+		if _, err := Open([]string{spec}, nil); err == nil {
+			t.Errorf("Open accepts %s, want an error", spec)
+		} else if strings.Contains(err.Error(), "secret") {
+			t.Errorf("got %v, want an error without the password", err)
 		}
 	}
 }
@@ -174,8 +176,11 @@ func TestWebhookWithToken(t *testing.T) {
 	if err := w.Send(testContext(t), []Record{record("ObjectCreated:Put", "a b")}); err != nil {
 		t.Fatal(err)
 	}
-	if authorization != "Bearer t/0" || !strings.HasSuffix(body, `"EventName":"s3:ObjectCreated:Put","Key":"bkt/a b"}`) {
-		t.Errorf("%q %s", authorization, body)
+	if authorization != "Bearer t/0" {
+		t.Errorf("Authorization: got %q, want %q", authorization, "Bearer t/0")
+	}
+	if want := `"EventName":"s3:ObjectCreated:Put","Key":"bkt/a b"}`; !strings.HasSuffix(body, want) {
+		t.Errorf("the body is %s, want the suffix %s", body, want)
 	}
 }
 
@@ -188,8 +193,10 @@ func TestWebhookThatHangs(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	err := target(t, "webhook:"+srv.URL+"/?token=secret").SendRaw(ctx, []byte("{}"))
-	if err == nil || strings.Contains(err.Error(), "secret") {
-		t.Errorf("%v", err)
+	if err == nil {
+		t.Error("SendRaw succeeded, want an error")
+	} else if strings.Contains(err.Error(), "secret") {
+		t.Errorf("got %v, want an error without the token", err)
 	}
 }
 
@@ -217,8 +224,10 @@ func TestFile(t *testing.T) {
 		}
 		for _, line := range lines {
 			var r Record
-			if err := json.Unmarshal([]byte(line), &r); err != nil || r.S3.Object.Key != key {
-				t.Errorf("%s: %v %s", file, err, line)
+			if err := json.Unmarshal([]byte(line), &r); err != nil {
+				t.Errorf("%s: parsing %s: got %v, want no error", file, line, err)
+			} else if r.S3.Object.Key != key {
+				t.Errorf("%s: got the key %q, want %q", file, r.S3.Object.Key, key)
 			}
 		}
 	}

@@ -125,13 +125,15 @@ func TestAMQPWithoutQueue(t *testing.T) {
 	strict := target(t, address)
 	err := strict.Send(testContext(t), []Record{record("ObjectCreated:Put", "a")})
 	if err == nil || !strings.Contains(err.Error(), "NO_ROUTE") {
-		t.Errorf("without a queue: %v", err)
+		t.Errorf("without a queue: got %v, want an error with %q", err, "NO_ROUTE")
 	}
 	a.unroutable.Store(false)
 	if err := strict.Send(testContext(t), []Record{record("ObjectCreated:Put", "b")}); err != nil {
 		t.Error(err)
 	}
-	if got := s.messages(); len(got) != 1 || !strings.HasPrefix(got[0], `events  {"Records"`) {
-		t.Errorf("%q", got)
+	if got := s.messages(); len(got) != 1 {
+		t.Errorf("got the messages %q, want one", got)
+	} else if !strings.HasPrefix(got[0], `events  {"Records"`) {
+		t.Errorf("got the message %q, want the prefix %q", got[0], `events  {"Records"`)
 	}
 }

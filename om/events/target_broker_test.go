@@ -151,8 +151,10 @@ func TestBrokers(t *testing.T) {
 				t.Errorf("the message after the restart is %q, want the body {}", got[2])
 			}
 			bad := target(t, b.scheme+"://ozone:wrong-password@"+b.address+b.path)
-			if err := bad.SendRaw(testContext(t), []byte("{}")); err == nil || strings.Contains(err.Error(), "wrong-password") {
-				t.Errorf("with a wrong password: %v", err)
+			if err := bad.SendRaw(testContext(t), []byte("{}")); err == nil {
+				t.Error("sending with a wrong password succeeded, want an error")
+			} else if strings.Contains(err.Error(), "wrong-password") {
+				t.Errorf("with a wrong password: got %v, want an error without the password", err)
 			}
 		})
 	}
@@ -170,8 +172,11 @@ func TestSilentBrokers(t *testing.T) {
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		began := time.Now()
-		if err := target(t, address).SendRaw(ctx, []byte("{}")); err == nil || time.Since(began) > 5*time.Second {
-			t.Errorf("%s: %v after %s", address, err, time.Since(began))
+		if err := target(t, address).SendRaw(ctx, []byte("{}")); err == nil {
+			t.Errorf("%s: sending succeeded, want an error", address)
+		}
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("%s: sending took %s, want at most 5s", address, took)
 		}
 		cancel()
 	}

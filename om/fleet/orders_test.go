@@ -24,8 +24,11 @@ func TestLostOrdersAreSentAgain(t *testing.T) {
 	}
 	now := time.Unix(1000, 0)
 	first := o.Pending("dn1", now, maxOrders)
-	if len(first) != maxOrders || first[0].Id != 1 {
-		t.Fatalf("first %v", first)
+	if len(first) != maxOrders {
+		t.Fatalf("pending orders: got %v, want %v", len(first), maxOrders)
+	}
+	if first[0].Id != 1 {
+		t.Fatalf("the id of the first order: got %v, want 1", first[0].Id)
 	}
 	if rest := o.Pending("dn1", now, maxOrders); len(rest) != 2 {
 		t.Errorf("%d orders were left", len(rest))
@@ -38,7 +41,9 @@ func TestLostOrdersAreSentAgain(t *testing.T) {
 	if calls != 2 {
 		t.Errorf("%d reported done", calls)
 	}
-	if again := o.Pending("dn1", now.Add(resendAfter), maxOrders); len(again) != maxOrders || again[0].Id != 3 {
-		t.Errorf("repeated %v", again)
+	if again := o.Pending("dn1", now.Add(resendAfter), maxOrders); len(again) != maxOrders {
+		t.Errorf("repeated orders: got %v, want %v", len(again), maxOrders)
+	} else if again[0].Id != 3 {
+		t.Errorf("the id of the first repeated order: got %v, want 3", again[0].Id)
 	}
 }

@@ -72,15 +72,21 @@ func TestReportsFullAndIncremental(t *testing.T) {
 	if v.Heartbeat(full) {
 		t.Error("a full report has come: none must be wanted")
 	}
-	if r, known := v.Replica("a", 1); r != nil || !known {
-		t.Errorf("container 1 is not in the full report: %v, %v", r, known)
+	if r, known := v.Replica("a", 1); r != nil {
+		t.Errorf("container 1 is not in the full report: got the replica %v, want none", r)
+	} else if !known {
+		t.Error("container 1 is not in the full report: its absence is unknown, want it known")
 	}
 	v.Heartbeat(beat("a", 50, &dnpb.ContainerReport{Id: 3}))
 	if r, _ := v.Replica("a", 2); r == nil {
 		t.Error("an incremental report must not drop others")
 	}
-	if used, blocks := v.Usage(2, []string{"a", "b"}); used != 7 || blocks != 3 {
-		t.Errorf("usage %d, %d", used, blocks)
+	used, blocks := v.Usage(2, []string{"a", "b"})
+	if used != 7 {
+		t.Errorf("used bytes: got %v, want 7", used)
+	}
+	if blocks != 3 {
+		t.Errorf("blocks: got %v, want 3", blocks)
 	}
 }
 
@@ -150,13 +156,19 @@ func TestPick(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || len(got) != tt.want {
-				t.Fatalf("got %d nodes, %v; want %d", len(got), err, tt.want)
+			if err != nil {
+				t.Fatalf("got %v, want %d nodes", err, tt.want)
+			}
+			if len(got) != tt.want {
+				t.Fatalf("nodes: got %v, want %v", len(got), tt.want)
 			}
 			seen := map[string]bool{}
 			for _, n := range got {
-				if seen[n.Id] || n.Id == tt.without {
-					t.Errorf("node %s must not be here (again)", n.Id)
+				if seen[n.Id] {
+					t.Errorf("node %s is chosen again, want it at most once", n.Id)
+				}
+				if n.Id == tt.without {
+					t.Errorf("node %s is chosen, want it left out", n.Id)
 				}
 				seen[n.Id] = true
 			}
@@ -196,8 +208,11 @@ func TestChooseSafeDomains(t *testing.T) {
 			for _, c := range Choose(cs, 3-len(replicas), replicas, rnd.IntN) {
 				replicas = append(replicas, c.Domain)
 			}
-			if got := Exposure(replicas); got != tt.want || len(replicas) != 3 {
+			if got := Exposure(replicas); got != tt.want {
 				t.Fatalf("nodes %s, seed %d: replicas in %v, exposure %d, want %d", tt.nodes, seed, replicas, got, tt.want)
+			}
+			if len(replicas) != 3 {
+				t.Fatalf("nodes %s, seed %d: replicas in %v, want 3 replicas", tt.nodes, seed, replicas)
 			}
 		}
 	}
@@ -283,7 +298,10 @@ func TestALateHeartbeatShutsNobodyOut(t *testing.T) {
 		}
 		now = now.Add(3 * time.Second)
 	}
-	if got := v.Held(); v.Health("dn1") != Healthy || !slices.Equal(got, []uint64{3}) {
-		t.Errorf("the datanode beats and has container 3: it is %s and has %v", v.Health("dn1"), got)
+	if got := v.Held(); !slices.Equal(got, []uint64{3}) {
+		t.Errorf("the datanode has the containers %v, want only 3", got)
+	}
+	if got := v.Health("dn1"); got != Healthy {
+		t.Errorf("the datanode beats: it is %s, want %s", got, Healthy)
 	}
 }

@@ -50,7 +50,7 @@ func TestRacks(t *testing.T) {
 	write("dn1", time.Second)
 	check("dn1", "10.0.0.1:9859", "", "/c")
 	if _, err := ReadRacks(path, zerolog.Nop()); err == nil || !strings.Contains(err.Error(), "line 1") {
-		t.Errorf("a line without a rack: %v", err)
+		t.Errorf("a line without a rack: got %v, want an error with %q", err, "line 1")
 	}
 }
 

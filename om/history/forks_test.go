@@ -76,8 +76,10 @@ func TestOnlyYoungExpiringForksAreDisposable(t *testing.T) {
 				got += b.Bucket
 			}
 		}
-		if err != nil || got != want {
-			t.Errorf("%s, %q is disposable, want %q: %v", when, got, want, err)
+		if err != nil {
+			t.Errorf("%s: got %v, want no error", when, err)
+		} else if got != want {
+			t.Errorf("%s, %q is disposable, want %q", when, got, want)
 		}
 	}
 	r.reading = truetime.Certain(time.Now().Add(23 * time.Hour))

@@ -169,7 +169,9 @@ func TestWipeInSmallSteps(t *testing.T) {
 		r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: append(keys, r.putMany("one", "new/", 1)...)}))
 		r.work()
 	}
-	if got := r.MassChanges(); len(got) != 1 || !strings.Contains(got[0], "deleted 121 objects") {
+	if got := r.MassChanges(); len(got) != 1 {
 		t.Errorf("got %q, want one warning about the whole wipe", got)
+	} else if !strings.Contains(got[0], "deleted 121 objects") {
+		t.Errorf("the warning about the whole wipe: got %q, want %q in it", got[0], "deleted 121 objects")
 	}
 }

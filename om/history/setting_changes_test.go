@@ -25,8 +25,10 @@ func TestChangesOfSettingsExpire(t *testing.T) {
 			}
 			return tx.Err()
 		})
-		if err != nil || rows != c.rows {
-			t.Errorf("after %v, there are %d rows: %v", c.after, rows, err)
+		if err != nil {
+			t.Errorf("counting the rows after %v: got %v, want no error", c.after, err)
+		} else if rows != c.rows {
+			t.Errorf("rows after %v: got %v, want %v", c.after, rows, c.rows)
 		}
 	}
 }

@@ -14,8 +14,12 @@ func wantLease(t *testing.T, b *Board, second int, r *ompb.LeaseJob, want bool) 
 	t.Helper()
 	r.Job = "backup"
 	lease, err := b.Lease(start.Add(time.Duration(second)*time.Second), r)
-	if got := lease.GetPeriodNs() > 0; err != nil || got != want {
-		t.Fatalf("after %d s, {%v} gets the lease: %v, %v", second, r, got, err)
+	got := lease.GetPeriodNs() > 0
+	if err != nil {
+		t.Fatalf("after %d s, {%v}: got %v, want no error", second, r, err)
+	}
+	if got != want {
+		t.Fatalf("after %d s, {%v} gets the lease: %t, want %t", second, r, got, want)
 	}
 }
 
@@ -49,8 +53,10 @@ func TestAgeGrowsWithoutRenewals(t *testing.T) {
 	b := New(start, "")
 	report := &ompb.JobReport{AgeNs: new(int64(10 * time.Second)), LateAfterNs: int64(time.Minute)}
 	wantLease(t, b, 0, &ompb.LeaseJob{Holder: "a", Held: true, Report: report}, true)
-	if s := b.Status(start.Add(time.Second))[0]; s.Late || !s.Running {
-		t.Errorf("after a second: %v", s)
+	if s := b.Status(start.Add(time.Second))[0]; s.Late {
+		t.Errorf("after a second: got %v, want it not late", s)
+	} else if !s.Running {
+		t.Errorf("after a second: got %v, want it running", s)
 	}
 	// The next holder does not know yet how far the job is.
 	wantLease(t, b, 20, &ompb.LeaseJob{Holder: "b", Report: &ompb.JobReport{LateAfterNs: int64(time.Minute)}}, true)

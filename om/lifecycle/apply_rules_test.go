@@ -83,19 +83,28 @@ func TestChangedVersionsStay(t *testing.T) {
 		x.findVersions(tx, &ompb.ListVersions{Ref: ref}, time.Now())
 		return tx.Err()
 	})
-	if err != nil || len(x.deletions) != 3 {
-		t.Fatalf("%v is due, %v", x.deletions, err)
+	if err != nil {
+		t.Fatalf("finding the versions: got %v, want no error", err)
+	}
+	if len(x.deletions) != 3 {
+		t.Fatalf("%v is due, want 3 deletions", x.deletions)
 	}
 	noSpace = ozerr.DiskFull
-	if err := x.deleteCollected(t.Context()); !errors.Is(err, noSpace) || len(x.deletions) != 3 {
-		t.Fatalf("with a full disk, %v is still due, %v", x.deletions, err)
+	if err := x.deleteCollected(t.Context()); !errors.Is(err, noSpace) {
+		t.Fatalf("with a full disk: got %v, want %v", err, noSpace)
+	}
+	if len(x.deletions) != 3 {
+		t.Fatalf("with a full disk, %v is still due, want 3 deletions", x.deletions)
 	}
 	noSpace = nil
 	put("current")
 	remove("noncurrent", newest)
 	put("marker")
-	if err := x.deleteCollected(t.Context()); err != nil || x.removed != 0 {
-		t.Errorf("%d removed, %v", x.removed, err)
+	if err := x.deleteCollected(t.Context()); err != nil {
+		t.Errorf("deleteCollected: got %v, want no error", err)
+	}
+	if x.removed != 0 {
+		t.Errorf("%d were removed, want none", x.removed)
 	}
 	list := read(&ompb.Request{Op: &ompb.Request_ListVersions{ListVersions: &ompb.ListVersions{Ref: ref}}}).GetVersions().GetVersions()
 	if len(list) != 5 {

@@ -59,8 +59,12 @@ func TestNothingExpiresEarly(t *testing.T) {
 		clock.earliest = time.Now().Add(step.days*day - time.Hour)
 		_, err := service.AbortExpiredUploads(t.Context(), node)
 		err = errors.Join(err, service.Round(t.Context(), node))
-		if got := keysAndUploads(t, node, ref); err != nil || got != step.want {
-			t.Errorf("just before day %d, %q is left instead of %q: %v", step.days, got, step.want, err)
+		got := keysAndUploads(t, node, ref)
+		if err != nil {
+			t.Errorf("just before day %d: got %v, want no error", step.days, err)
+		}
+		if got != step.want {
+			t.Errorf("just before day %d, %q is left, want %q", step.days, got, step.want)
 		}
 	}
 }

@@ -56,8 +56,10 @@ func TestEachVersionIsJudgedByItsOwnTags(t *testing.T) {
 	x := judged(t, &expiration.Rule{Id: "1", Enabled: true, NoncurrentDays: 1, Tags: tags},
 		ompb.New(&ompb.SetBucket{Ref: ref, Change: &ompb.SetBucket_Versioning{Versioning: "Enabled"}}),
 		put("goes", tags), put("goes", nil), put("stays", nil), put("stays", tags))
-	if len(x.deletions) != 1 || x.deletions[0].Key != "goes" {
-		t.Error(x.deletions)
+	if len(x.deletions) != 1 {
+		t.Errorf("got the deletions %v, want one", x.deletions)
+	} else if x.deletions[0].Key != "goes" {
+		t.Errorf("the key to delete: got %q, want %q", x.deletions[0].Key, "goes")
 	}
 }
 
@@ -70,10 +72,16 @@ func TestAppendAfterTheEvaluationKeepsTheObject(t *testing.T) {
 		Ref: judgedBucket(), Key: "log", Size: 1, WriteOffset: new(uint64(0)),
 		Blocks: []*commonpb.Block{{Id: &commonpb.BlockID{Container: 1, Local: 1}, Length: 1, BlockLength: 1}},
 	}))
-	if err != nil || len(x.deletions) != 1 {
-		t.Fatal(err, x.deletions)
+	if err != nil {
+		t.Fatalf("the append: got %v, want no error", err)
 	}
-	if err := x.deleteCollected(t.Context()); err != nil || x.removed != 0 {
-		t.Errorf("%d removed, %v", x.removed, err)
+	if len(x.deletions) != 1 {
+		t.Fatalf("got the deletions %v, want one", x.deletions)
+	}
+	if err := x.deleteCollected(t.Context()); err != nil {
+		t.Errorf("deleteCollected: got %v, want no error", err)
+	}
+	if x.removed != 0 {
+		t.Errorf("%d were removed, want none", x.removed)
 	}
 }

@@ -53,14 +53,16 @@ func TestStateOfAnotherCluster(t *testing.T) {
 	_, err := m.Open()
 	want := "belongs to cluster CID-own, but om2 and om3 belong to cluster CID-theirs"
 	if err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error with %q", err, want)
 	}
 	if err := m.Close(); err != nil {
 		t.Error(err)
 	}
 	n := openLone(t, own)
-	if id, err := raftnode.Read(n, state.ClusterID); err != nil || id != "CID-own" {
-		t.Errorf("the cluster is now %q, %v", id, err)
+	if id, err := raftnode.Read(n, state.ClusterID); err != nil {
+		t.Errorf("reading the cluster id: got %v, want no error", err)
+	} else if id != "CID-own" {
+		t.Errorf("the cluster id: got %q, want %q", id, "CID-own")
 	}
 	if err := n.Close(); err != nil {
 		t.Error(err)
@@ -97,8 +99,10 @@ func TestOutnumbered(t *testing.T) {
 		}
 		m.dismissForeign(answers)
 		err := m.checkNotOutnumbered(answers)
-		if (err == nil) != (c.advice == "") || err != nil && !strings.Contains(err.Error(), c.advice) {
-			t.Errorf("%s: %v", name, err)
+		if (err == nil) != (c.advice == "") {
+			t.Errorf("%s: got the error %v, want one: %t", name, err, c.advice != "")
+		} else if err != nil && !strings.Contains(err.Error(), c.advice) {
+			t.Errorf("%s: got %v, want an error with %q", name, err, c.advice)
 		}
 	}
 }
@@ -115,8 +119,11 @@ func TestEmptyOMBesideAForeignOne(t *testing.T) {
 		m.dismissForeign(answers)
 		leader, why := m.chooseGroup(answers)
 		both := strings.Contains(why, "om2 belongs to cluster CID-1, om3 belongs to cluster CID-2")
-		if leader != want || both != (want == "") {
+		if leader != want {
 			t.Errorf("it joins %q, want %q: %s", leader, want, why)
+		}
+		if both != (want == "") {
+			t.Errorf("the reason %q names both clusters: %t, want %t", why, both, want == "")
 		}
 	}
 }

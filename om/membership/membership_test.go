@@ -69,8 +69,10 @@ func TestBootstrapDecision(t *testing.T) {
 		if leader != c.leader {
 			t.Errorf("%s: the leader is %q, want %q", name, leader, c.leader)
 		}
-		if (why == "") != (c.why == "") || !strings.Contains(why, c.why) {
+		if (why == "") != (c.why == "") {
 			t.Errorf("%s: the reason to wait is %q, want %q", name, why, c.why)
+		} else if !strings.Contains(why, c.why) {
+			t.Errorf("%s: the reason to wait: got %q, want %q in it", name, why, c.why)
 		}
 	}
 }
@@ -103,7 +105,7 @@ func TestAnotherProcessLeadsUnderThisID(t *testing.T) {
 	m := New(t.Context(), Config{ID: "om1", Dir: t.TempDir(), Peers: peers, MaxClockOffset: time.Second,
 		Raft: raftnode.DefaultConfig()}, zerolog.Nop())
 	if _, err := m.decideBootstrap(); err == nil || !strings.Contains(err.Error(), "om1 already runs at "+peers[0].RPCAddress) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error with %q", err, "om1 already runs at "+peers[0].RPCAddress)
 	}
 	if err := m.Close(); err != nil {
 		t.Error(err)
@@ -119,8 +121,11 @@ func TestPeersAreCompared(t *testing.T) {
 		if err := m.checkKeys(); (err != nil) != (key == "other") {
 			t.Errorf("key %q: %v", key, err)
 		}
-		if !m.hasState(t.Context(), "om1") || m.hasState(t.Context(), "om9") {
-			t.Error("an om with state is not recognised")
+		if !m.hasState(t.Context(), "om1") {
+			t.Error("hasState(om1) is false, want true")
+		}
+		if m.hasState(t.Context(), "om9") {
+			t.Error("hasState(om9) is true, want false")
 		}
 		if err := m.Close(); err != nil {
 			t.Error(err)

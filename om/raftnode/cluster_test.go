@@ -22,7 +22,10 @@ func TestThreeNodesElectAnotherLeader(t *testing.T) {
 			c.sameState(id)
 			_, err := n.Propose(testContext(t), createVolume("two"))
 			var e *ozerr.Error
-			if !errors.As(err, &e) || e.Code != ozerr.NotLeader {
+			if !errors.As(err, &e) {
+				t.Fatalf("follower %s answered %v, want an *ozerr.Error", id, err)
+			}
+			if e.Code != ozerr.NotLeader {
 				t.Fatalf("follower %s answered %v, want NOT_LEADER", id, err)
 			}
 			if want := leader.cfg.self().RPCAddress; e.Detail != want {
@@ -88,8 +91,12 @@ func TestSnapshotIsInstalled(t *testing.T) {
 					if err := n.Checkpoint(); err != nil {
 						t.Fatal(err)
 					}
-					if first, err := n.logs.FirstIndex(); err != nil || first < 50 {
-						t.Fatalf("the log of %s begins at %d, %v: it was not cut", id, first, err)
+					first, err := n.logs.FirstIndex()
+					if err != nil {
+						t.Fatalf("FirstIndex of %s: got %v, want no error", id, err)
+					}
+					if first < 50 {
+						t.Fatalf("the log of %s begins at %d, want at least 50: it was not cut", id, first)
 					}
 				}
 				for i := range 10 { // after the checkpoint, because the current table is exported
@@ -102,8 +109,11 @@ func TestSnapshotIsInstalled(t *testing.T) {
 				}
 				c.start(away, !wiped)
 				c.sameState(away)
-				if c.nodes[away].snaps.index() == 0 || c.nodes[away].Stats().Requests > 12 {
-					t.Errorf("it replayed %d requests instead of installing a snapshot", c.nodes[away].Stats().Requests)
+				if c.nodes[away].snaps.index() == 0 {
+					t.Error("the snapshot index is 0, want an installed snapshot")
+				}
+				if replayed := c.nodes[away].Stats().Requests; replayed > 12 {
+					t.Errorf("it replayed %d requests instead of installing a snapshot, want at most 12", replayed)
 				}
 				// The node receives new entries, and still has the installed state after a restart.
 				c.propose(createVolume("more"))
@@ -139,8 +149,10 @@ func TestRottenRecordIsNotMissed(t *testing.T) {
 		}
 		c.start(wiped, false)
 		c.sameState(wiped)
-		if first, err := c.leader().logs.FirstIndex(); err != nil || first < 2 {
-			t.Errorf("the leader's log begins at %d, %v: who comes next meets the bad record again", first, err)
+		if first, err := c.leader().logs.FirstIndex(); err != nil {
+			t.Errorf("FirstIndex of the leader: got %v, want no error", err)
+		} else if first < 2 {
+			t.Errorf("the leader's log begins at %d, want at least 2: who comes next meets the bad record again", first)
 		}
 	})
 }

@@ -23,7 +23,9 @@ func TestDirectoryOfAnotherNode(t *testing.T) {
 	}
 	n = openOne(t, cfg)
 	defer closeNode(t, n)
-	if resp, err := n.Propose(testContext(t), createVolume("kept")); err != nil || resp.Error == nil {
-		t.Errorf("its volume is gone: %v %v", resp, err)
+	if resp, err := n.Propose(testContext(t), createVolume("kept")); err != nil {
+		t.Errorf("Propose: got %v, want no error", err)
+	} else if resp.Error == nil {
+		t.Errorf("its volume is gone: creating it again gives %v, want a refusal", resp)
 	}
 }

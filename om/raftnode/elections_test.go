@@ -31,8 +31,11 @@ func TestCandidatesThatRememberStoppedLeaderElectAnother(t *testing.T) {
 			passToRaft(n, &raft.TimeoutNowRequest{RPCHeader: header})
 			// This has the effect of a heartbeat of the old term that arrives while the new term is being written.
 			passToRaft(n, &raft.AppendEntriesRequest{RPCHeader: header, Term: term + 1})
-			if _, leader := n.raft.LeaderWithID(); leader == "" || n.raft.State() != raft.Candidate {
-				t.Fatalf("%s is not a candidate with a leader, so the test shows nothing", id)
+			if _, leader := n.raft.LeaderWithID(); leader == "" {
+				t.Fatalf("%s has no leader, so the test shows nothing", id)
+			}
+			if got := n.raft.State(); got != raft.Candidate {
+				t.Fatalf("%s is a %v, want a candidate, or the test shows nothing", id, got)
 			}
 		}
 		c.propose(createVolume("late"))

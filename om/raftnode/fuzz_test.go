@@ -23,8 +23,10 @@ func FuzzRecord(f *testing.F) {
 		}
 		stored = l
 		stored.Extensions = withChecksum(&l)
-		if !cutChecksum(&stored) || !bytes.Equal(stored.Extensions, l.Extensions) {
-			t.Error("a record with its checksum is refused or changed")
+		if !cutChecksum(&stored) {
+			t.Error("a record with its checksum is refused")
+		} else if !bytes.Equal(stored.Extensions, l.Extensions) {
+			t.Errorf("a record with its checksum is changed: got the extensions %x, want %x", stored.Extensions, l.Extensions)
 		}
 	})
 }

@@ -73,8 +73,10 @@ func TestLostNodeIsTakenInAgain(t *testing.T) {
 		if !asked {
 			t.Error("the empty node has started without asking to be admitted")
 		}
-		if r, ok := c.role(leader, lost); !ok || r.Voter {
-			t.Errorf("the role is %+v (in the group: %t), want a learner", r, ok)
+		if r, ok := c.role(leader, lost); !ok {
+			t.Errorf("%s is not in the group, want a learner", lost)
+		} else if r.Voter {
+			t.Errorf("the role is %+v, want a learner", r)
 		}
 		if err := leader.Promote(testContext(t), lost, 0); !errors.Is(err, ozerr.Unavailable) && leader.raft.CommitIndex() > promoteLag {
 			t.Errorf("a learner far behind was promoted: %v", err)
@@ -240,8 +242,10 @@ func TestDamagedStateIsSetAside(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(list) != 1 || list[0] != aside {
+			if len(list) != 1 {
 				t.Errorf("the damaged directories are %v, want only %s", list, aside)
+			} else if list[0] != aside {
+				t.Errorf("the damaged directory: got %v, want %v", list[0], aside)
 			}
 			asked := false
 			cfg.Begin = func() (bool, error) { asked = true; return true, nil }
@@ -321,8 +325,10 @@ func TestWrongMachineIsNoDamage(t *testing.T) {
 	cfg := oneConfig(t, t.TempDir())
 	n := openOne(t, cfg)
 	defer closeNode(t, n)
-	if _, err := Open(cfg); err == nil || errors.Is(err, ErrDamaged) {
-		t.Errorf("a directory in use: %v", err)
+	if _, err := Open(cfg); err == nil {
+		t.Error("a directory in use was opened, want an error")
+	} else if errors.Is(err, ErrDamaged) {
+		t.Errorf("a directory in use: got %v, want another error than ErrDamaged", err)
 	}
 }
 
@@ -365,8 +371,12 @@ func TestLearnerWithANewerTerm(t *testing.T) {
 			}
 		}
 		c.start(learner, false)
-		if r, ok := c.role(c.leader(), learner); !ok || r.Voter {
-			t.Fatalf("the role is %+v (in the group: %t), want a learner", r, ok)
+		r, ok := c.role(c.leader(), learner)
+		if !ok {
+			t.Fatalf("%s is not in the group, want a learner", learner)
+		}
+		if r.Voter {
+			t.Fatalf("the role is %+v, want a learner", r)
 		}
 		if term := c.nodes[learner].raft.CurrentTerm(); term < FirstTimedTerm {
 			t.Fatalf("the learner is in term %d, want at least %d", term, uint64(FirstTimedTerm))

@@ -46,7 +46,7 @@ func TestMessagesOfAnotherCluster(t *testing.T) {
 			from.trans.Transport.(*raft.NetworkTransport).CloseStreams() // those to the om that was at the address before
 			for name, err := range sendAll(from, to) {
 				if err == nil || !strings.Contains(err.Error(), "belongs to cluster CID-") {
-					t.Errorf("%s from %s to %s: %v", name, from.cfg.ID, to.cfg.ID, err)
+					t.Errorf("%s from %s to %s: got %v, want an error with %q", name, from.cfg.ID, to.cfg.ID, err, "belongs to cluster CID-")
 				}
 			}
 		}

@@ -125,7 +125,10 @@ func TestMoveToJournalTakesTheWholeLog(t *testing.T) {
 	c.Journal, j.last = j, j.base
 	n = openOne(t, c)
 	defer closeNode(t, n)
-	if !hasVolume(t, n, "first") || !hasVolume(t, n, "last") {
-		t.Error("an acknowledged change is missing")
+	if !hasVolume(t, n, "first") {
+		t.Error("the acknowledged volume \"first\" is missing")
+	}
+	if !hasVolume(t, n, "last") {
+		t.Error("the acknowledged volume \"last\" is missing")
 	}
 }

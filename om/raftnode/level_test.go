@@ -79,8 +79,11 @@ func TestDowngradeIsRefused(t *testing.T) {
 	n := openOne(t, cfg)
 	mustPropose(t, n, setLevel(ompb.FeatureLevel+1))
 	var level uint32
-	if err := n.View(func(tx *table.Txn) error { level = state.FeatureLevel(tx); return nil }); err != nil || level != ompb.FeatureLevel+1 {
-		t.Fatal(level, err)
+	if err := n.View(func(tx *table.Txn) error { level = state.FeatureLevel(tx); return nil }); err != nil {
+		t.Fatalf("View: got %v, want no error", err)
+	}
+	if level != ompb.FeatureLevel+1 {
+		t.Fatalf("the feature level: got %v, want %v", level, ompb.FeatureLevel+1)
 	}
 	closeNode(t, n)
 	n, err := Open(cfg)
@@ -88,7 +91,10 @@ func TestDowngradeIsRefused(t *testing.T) {
 		closeNode(t, n)
 		t.Fatal("the node opens a state of a higher feature level, want an error")
 	}
-	if errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "install the newer version") {
-		t.Error(err)
+	if errors.Is(err, ErrDamaged) {
+		t.Errorf("opening the node: got %v, want an error other than %v", err, ErrDamaged)
+	}
+	if !strings.Contains(err.Error(), "install the newer version") {
+		t.Errorf("opening the node: got %q, want it to contain %q", err, "install the newer version")
 	}
 }

@@ -73,14 +73,18 @@ func TestChangesContinueABackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	follow()
-	if changes, _, _, err := n.Changes("dn", index, term); err != nil || len(changes) > 0 {
-		t.Fatalf("after the last entry, got %d bytes and the error %v, want neither", len(changes), err)
+	if changes, _, _, err := n.Changes("dn", index, term); err != nil {
+		t.Fatalf("after the last entry: %v", err)
+	} else if len(changes) > 0 {
+		t.Fatalf("after the last entry: bytes of changes: got %v, want 0", len(changes))
 	}
 	if len(parts) != 4 {
 		t.Fatalf("got %d parts, want 4", len(parts))
 	}
-	if hash, err := unpackedHash(t, parts...); err != nil || hash != stateHash(t, n) {
-		t.Errorf("another state, %v", err)
+	if hash, err := unpackedHash(t, parts...); err != nil {
+		t.Errorf("unpacking the parts: %v", err)
+	} else if want := stateHash(t, n); hash != want {
+		t.Errorf("hash of the unpacked state: got %x, want %x", hash, want)
 	}
 	if _, err := unpackedHash(t, parts[0], parts[1], parts[3]); err == nil {
 		t.Error("a gap was accepted")

@@ -71,8 +71,10 @@ func TestDamageIsDistinguishedFromATornWrite(t *testing.T) {
 	for at := lastWrite; at < len(bytes.TrimRight(whole, "\x00")); at += 8 {
 		torn := bytes.Clone(whole)
 		clear(torn[at : at+8])
-		if last, err := readableEnd(t, path, torn); err != nil || last < 2 {
-			t.Errorf("with a write that is torn at byte %d, the log ends at entry %d: %v", at, last, err)
+		if last, err := readableEnd(t, path, torn); err != nil {
+			t.Errorf("with a write that is torn at byte %v: %v", at, err)
+		} else if last < 2 {
+			t.Errorf("with a write that is torn at byte %v: last entry: got %v, want at least 2", at, last)
 		}
 	}
 }
@@ -90,8 +92,10 @@ func TestFramesInsideAnEntryAreNotTakenForAWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		path, content := onlySegment(t, dir)
-		if last, err := readableEnd(t, path, content); err != nil || last != 1 {
-			t.Errorf("padding %d: the log ends at entry %d: %v", padding, last, err)
+		if last, err := readableEnd(t, path, content); err != nil {
+			t.Errorf("padding %v: %v", padding, err)
+		} else if last != 1 {
+			t.Errorf("padding %v: last entry: got %v, want 1", padding, last)
 		}
 	}
 }
@@ -130,8 +134,10 @@ func TestTruncationIsDistinguishedFromATornWrite(t *testing.T) {
 			t.Fatalf("with %d of %d bytes, the log silently ends at entry %d", size, written, last)
 		}
 	}
-	if last, err := readableEnd(t, path, whole[:written+2*frameHeader]); err != nil || last != 3 {
-		t.Errorf("without its unused space, the log ends at entry %d: %v", last, err)
+	if last, err := readableEnd(t, path, whole[:written+2*frameHeader]); err != nil {
+		t.Errorf("the log without its unused space: %v", err)
+	} else if last != 3 {
+		t.Errorf("the log without its unused space: last entry: got %v, want 3", last)
 	}
 }
 
@@ -150,8 +156,10 @@ func TestPartlyAllocatedSegmentIsNotTakenForTruncated(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, content := onlySegment(t, dir)
-		if last, err := readableEnd(t, path, content); err != nil || last != 3 {
-			t.Errorf("size %d: the log ends at entry %d: %v", size, last, err)
+		if last, err := readableEnd(t, path, content); err != nil {
+			t.Errorf("size %v: %v", size, err)
+		} else if last != 3 {
+			t.Errorf("size %v: last entry: got %v, want 3", size, last)
 		}
 	}
 }

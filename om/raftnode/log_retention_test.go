@@ -64,8 +64,10 @@ func TestOneSnapshotIsEnough(t *testing.T) {
 		if err := leader.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
-		if m, err := leader.readState(); err != nil || m.last-m.first >= 2 {
-			t.Errorf("the log still has entries %d to %d, %v", m.first, m.last, err)
+		if m, err := leader.readState(); err != nil {
+			t.Errorf("reading the state: %v", err)
+		} else if m.last-m.first >= 2 {
+			t.Errorf("the log still has entries %v to %v, want at most two entries", m.first, m.last)
 		}
 	})
 }

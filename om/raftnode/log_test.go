@@ -66,8 +66,11 @@ func TestDamagedLogIsRefused(t *testing.T) {
 	copyDir(t, cfg.Dir, crashed)
 	closeNode(t, n)
 	files, err := filepath.Glob(filepath.Join(crashed, "log", "*.wal"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("log files %v, %v", files, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(files) == 0 {
+		t.Fatal("log files: got none, want at least one")
 	}
 	damaged := false
 	for _, f := range files {
@@ -107,14 +110,18 @@ func TestFailedLogWriteIsFatal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.StoreLog(&raft.Log{Index: 1, Term: 1}); err != nil || fatal != nil {
-		t.Fatalf("%v, %v", err, fatal)
+	if err := s.StoreLog(&raft.Log{Index: 1, Term: 1}); err != nil {
+		t.Fatalf("first write: %v", err)
+	} else if fatal != nil {
+		t.Fatalf("fatal error after the first write: got %v, want none", fatal)
 	}
 	if err := s.files[0].Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.StoreLog(&raft.Log{Index: 2, Term: 1}); err == nil || !errors.Is(fatal, err) {
-		t.Errorf("write failed with %v, fatal %v", err, fatal)
+	if err := s.StoreLog(&raft.Log{Index: 2, Term: 1}); err == nil {
+		t.Error("write to a closed file: got no error, want one")
+	} else if !errors.Is(fatal, err) {
+		t.Errorf("reported fatal error: got %v, want %v", fatal, err)
 	}
 	if err := s.files[1].Close(); err != nil {
 		t.Error(err)
@@ -134,8 +141,11 @@ func TestEntryRoundTrip(t *testing.T) {
 		r.TimeNs, r.Entropy = int64(i+1), []byte{byte(i)}
 	}
 	got, err := decodeEntry(entry)
-	if err != nil || len(got) != len(reqs) {
-		t.Fatalf("%v, %v", got, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(got) != len(reqs) {
+		t.Fatalf("decoded requests: got %v, want %v", len(got), len(reqs))
 	}
 	for i := range reqs {
 		if !proto.Equal(got[i], reqs[i]) {
@@ -147,8 +157,10 @@ func TestEntryRoundTrip(t *testing.T) {
 			t.Errorf("cut to %d bytes it is accepted", cut)
 		}
 	}
-	if got, err := decodeEntry(newEntry(ompb.FeatureLevel, 0, 0)); err != nil || len(got) != 0 {
-		t.Errorf("empty entry: %v, %v", got, err)
+	if got, err := decodeEntry(newEntry(ompb.FeatureLevel, 0, 0)); err != nil {
+		t.Errorf("empty entry: %v", err)
+	} else if len(got) != 0 {
+		t.Errorf("empty entry: requests: got %v, want 0", len(got))
 	}
 }
 

@@ -54,8 +54,10 @@ func TestGarbageBeforeTheCheckpointIsCutOff(t *testing.T) {
 			if err := s.GetLog(7, &l); !errors.Is(err, raft.ErrLogNotFound) {
 				t.Errorf("the bad record: %v", err)
 			}
-			if err := s.GetLog(8, &l); err != nil || string(l.Data) != "behind" {
-				t.Errorf("the next: %q, %v", l.Data, err)
+			if err := s.GetLog(8, &l); err != nil {
+				t.Errorf("the record after the bad one: %v", err)
+			} else if string(l.Data) != "behind" {
+				t.Errorf("the record after the bad one: data: got %q, want %q", string(l.Data), "behind")
 			}
 		})
 	}
@@ -159,8 +161,10 @@ func TestNoWriteSucceedsInAReplacedLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.StoreLog(&raft.Log{Index: 2}); err == nil || fatal == nil {
-		t.Errorf("the write returned %v, and reported %v", err, fatal)
+	if err := s.StoreLog(&raft.Log{Index: 2}); err == nil {
+		t.Error("write to a replaced directory: got no error, want one")
+	} else if fatal == nil {
+		t.Error("reported fatal error: got none, want one")
 	}
 }
 
@@ -182,8 +186,10 @@ func TestReplacedListOfSegmentsLosesNoEntry(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, store = testLog(t, dir, smallSegment)
-	if last, err := s.LastIndex(); err != nil || last != acknowledged {
-		t.Errorf("the log ends at entry %d instead of %d: %v", last, acknowledged, err)
+	if last, err := s.LastIndex(); err != nil {
+		t.Error(err)
+	} else if last != acknowledged {
+		t.Errorf("last entry of the log: got %v, want %v", last, acknowledged)
 	}
 	store(1, data)
 }

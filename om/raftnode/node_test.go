@@ -69,8 +69,10 @@ func TestRestartReplaysFromTheCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, err := n.logs.FirstIndex()
-	if err != nil || first < 20 {
-		t.Errorf("the log begins at %d, %v; it was not cut", first, err)
+	if err != nil {
+		t.Error(err)
+	} else if first < 20 {
+		t.Errorf("first entry after the log was cut: got %v, want at least 20", first)
 	}
 	mustPropose(t, n, createVolume("after"))
 	want := stateHash(t, n)
@@ -80,8 +82,8 @@ func TestRestartReplaysFromTheCheckpoint(t *testing.T) {
 	cfg.Dir = crashed
 	n = openOne(t, cfg)
 	defer closeNode(t, n)
-	if stateHash(t, n) != want {
-		t.Error("state differs after replay")
+	if got := stateHash(t, n); got != want {
+		t.Errorf("hash of the state after the replay: got %x, want %x", got, want)
 	}
 	if got := n.Stats().Requests; got > 1 {
 		t.Errorf("%d requests were applied again, one was behind the checkpoint", got)
@@ -98,8 +100,10 @@ func TestNoOldEntriesAreKept(t *testing.T) {
 		if err := n.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
-		if first, err := n.logs.FirstIndex(); err != nil || first < n.snaps.index() {
-			t.Errorf("the log begins at %d, %v, and the checkpoint is at %d", first, err, n.snaps.index())
+		if first, err := n.logs.FirstIndex(); err != nil {
+			t.Error(err)
+		} else if checkpointed := n.snaps.index(); first < checkpointed {
+			t.Errorf("the log begins at %v, want at least %v, where the checkpoint is", first, checkpointed)
 		}
 		closeNode(t, n)
 	}

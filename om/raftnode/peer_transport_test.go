@@ -117,8 +117,10 @@ func TestExchangedAddresses(t *testing.T) {
 		trans := &peerTransport{Transport: leader.trans.Transport, node: &Node{cfg: cfg, fsm: &fsm{}}}
 		var vote raft.RequestVoteResponse
 		err := trans.RequestVote(raft.ServerID(ids[1]), "", &raft.RequestVoteRequest{RPCHeader: leaderHeader(leader)}, &vote)
-		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("%s answers at the address of %s", ids[0], ids[1])) {
-			t.Errorf("a vote of another member: %v", err)
+		if err == nil {
+			t.Error("a vote of another member: got no error, want one")
+		} else if want := fmt.Sprintf("%s answers at the address of %s", ids[0], ids[1]); !strings.Contains(err.Error(), want) {
+			t.Errorf("a vote of another member: got %v, want an error with %q", err, want)
 		}
 	})
 }

@@ -93,8 +93,12 @@ func TestQueuedRequestsShareAnEntry(t *testing.T) {
 	for range 4 {
 		l.answers <- nil
 	}
-	if a, b := len(decoded(t, <-l.entries)), len(decoded(t, <-l.entries)); a+b != more || max(a, b) != maxEntryRequests {
-		t.Errorf("entries of %d and %d requests", a, b)
+	a, b := len(decoded(t, <-l.entries)), len(decoded(t, <-l.entries))
+	if a+b != more {
+		t.Errorf("requests in both entries: got %v, want %v", a+b, more)
+	}
+	if max(a, b) != maxEntryRequests {
+		t.Errorf("requests in the larger entry: got %v, want %v", max(a, b), maxEntryRequests)
 	}
 	for range more + 2 {
 		if err := <-done; err != nil {
@@ -165,8 +169,12 @@ func TestClientsDoNotSetTheTime(t *testing.T) {
 	if _, err := p.propose(testContext(t), req); err != nil {
 		t.Fatal(err)
 	}
-	if got := decoded(t, <-l.entries)[0]; got.EarliestNs != 0 || got.LatestNs != 0 {
-		t.Errorf("the log has earliest %d and latest %d of the client", got.EarliestNs, got.LatestNs)
+	got := decoded(t, <-l.entries)[0]
+	if got.EarliestNs != 0 {
+		t.Errorf("the log has the client's earliest time %v, want 0", got.EarliestNs)
+	}
+	if got.LatestNs != 0 {
+		t.Errorf("the log has the client's latest time %v, want 0", got.LatestNs)
 	}
 }
 
@@ -194,11 +202,14 @@ func TestStampsGrow(t *testing.T) {
 		if got.TimeNs <= last {
 			t.Errorf("stamp %d after %d", got.TimeNs, last)
 		}
-		if len(got.Entropy) != entropyBytes || seen[string(got.Entropy)] {
-			t.Errorf("entropy %x", got.Entropy)
+		if len(got.Entropy) != entropyBytes {
+			t.Errorf("bytes of entropy: got %v, want %v", len(got.Entropy), entropyBytes)
+		}
+		if seen[string(got.Entropy)] {
+			t.Errorf("got the entropy %x again, want a new one", got.Entropy)
 		}
 		if req.TimeNs != 1 {
-			t.Error("the caller's request was changed")
+			t.Errorf("time in the caller's request, which must not change: got %v, want 1", req.TimeNs)
 		}
 		last, seen[string(got.Entropy)] = got.TimeNs, true
 	}
@@ -260,8 +271,10 @@ func TestFullQueueAndLostCallers(t *testing.T) {
 	if _, err := p.propose(testContext(t), createVolume("last")); err != nil {
 		t.Fatal(err)
 	}
-	if got := decoded(t, <-l.entries); len(got) != 1 || got[0].GetCreateVolume().Volume != "last" {
-		t.Errorf("the request of a caller that left was logged: %v", got)
+	if got := decoded(t, <-l.entries); len(got) != 1 {
+		t.Errorf("after a caller has left: got the logged requests %v, want one", got)
+	} else if got[0].GetCreateVolume().Volume != "last" {
+		t.Errorf("after a caller has left: logged volume: got %q, want %q", got[0].GetCreateVolume().Volume, "last")
 	}
 	if got := p.bytes.Load(); got != 0 {
 		t.Errorf("%d bytes counted in an empty queue", got)

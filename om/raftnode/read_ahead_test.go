@@ -84,8 +84,11 @@ func TestReadAheadChangesNothing(t *testing.T) {
 				stored++
 			}
 		})
-		if err != nil || len(want) > 0 {
-			t.Fatalf("entry %d: %d requests are left: %v", index, len(want), err)
+		if err != nil {
+			t.Fatalf("entry %v: %v", index, err)
+		}
+		if len(want) > 0 {
+			t.Fatalf("entry %v: requests left: got %v, want 0", index, len(want))
 		}
 		if index%2 == 0 {
 			if err := errors.Join(a.Commit(index, 1), p.Commit(index, 1)); err != nil {
@@ -117,7 +120,11 @@ func TestMalformedRequestThatIsDecodedAhead(t *testing.T) {
 		entry = appendRequest(entry, body, stamp{}, nil)
 	}
 	applied := 0
-	if err := eachRequest(tx, ompb.Release{}, entry, func(*ompb.Request) { applied++ }); !errors.Is(err, errEntry) || applied > 2*aheadRequests {
-		t.Errorf("after %d requests: %v", applied, err)
+	err := eachRequest(tx, ompb.Release{}, entry, func(*ompb.Request) { applied++ })
+	if !errors.Is(err, errEntry) {
+		t.Errorf("error: got %v, want %v", err, errEntry)
+	}
+	if applied > 2*aheadRequests {
+		t.Errorf("applied requests: got %v, want at most %v", applied, 2*aheadRequests)
 	}
 }

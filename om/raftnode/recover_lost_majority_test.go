@@ -100,8 +100,10 @@ func TestInspectRemovedNode(t *testing.T) {
 			time.Sleep(time.Second)
 			told = !slices.ContainsFunc(c.nodes[id].Roles(), func(r Role) bool { return r.ID == id })
 			c.stop(id)
-			if at, err := Inspect(c.dirs[id]); err != nil || at.Removed != told {
-				t.Errorf("%+v, %v", at, err)
+			if at, err := Inspect(c.dirs[id]); err != nil {
+				t.Error(err)
+			} else if at.Removed != told {
+				t.Errorf("marked as removed: got %v, want %v", at.Removed, told)
 			}
 		})
 		if told {
@@ -140,12 +142,16 @@ func TestRestore(t *testing.T) {
 			t.Error("a second restore replaced the first")
 		}
 		n := openOne(t, oneConfig(t, dir))
-		if !hasVolume(t, n, "saved") || hasVolume(t, n, "later") {
-			t.Error("the restored state is not that of the export")
+		if !hasVolume(t, n, "saved") {
+			t.Error("the restored state lacks the volume from before the export")
+		} else if hasVolume(t, n, "later") {
+			t.Error("the restored state has the volume from after the export")
 		}
 		ids := mustPropose(t, n, &ompb.Request{Op: &ompb.Request_ReserveIds{ReserveIds: &ompb.ReserveIDs{Kind: "block", Count: 10}}}).GetIds()
-		if ids.First <= last || n.raft.CurrentTerm() < term {
-			t.Errorf("block ids from %d after %d, term %d after %d", ids.First, last, n.raft.CurrentTerm(), term)
+		if ids.First <= last {
+			t.Errorf("after the restore: first block id: got %v, want more than %v", ids.First, last)
+		} else if got := n.raft.CurrentTerm(); got < term {
+			t.Errorf("after the restore: term: got %v, want at least %v", got, term)
 		}
 		last, term = ids.End, n.raft.CurrentTerm()
 		if err := n.View(func(tx *table.Txn) error {

@@ -29,8 +29,10 @@ func TestMessagesOfTheOldGroup(t *testing.T) {
 		}
 		leader.trans.Transport.(*raft.NetworkTransport).CloseStreams() // those to the node that was at the address before
 		for name, err := range sendAll(leader, recovered) {
-			if err == nil || !strings.Contains(err.Error(), "recover") {
-				t.Errorf("%s: %v", name, err)
+			if err == nil {
+				t.Errorf("%v: got no error, want one", name)
+			} else if !strings.Contains(err.Error(), "recover") {
+				t.Errorf("%v: got %q, want it to contain %q", name, err, "recover")
 			}
 		}
 		mustPropose(t, recovered, createVolume("recovered"))

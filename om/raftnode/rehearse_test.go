@@ -68,7 +68,11 @@ func TestOthersDoNotWaitForARehearsal(t *testing.T) {
 	<-held
 	_, err := n.Change(ctx, createVolume("other"))
 	close(release)
-	if deleted := <-done; err != nil || deleted != nil {
-		t.Errorf("the other request: %v; the deletion: %v", err, deleted)
+	deleted := <-done
+	if err != nil {
+		t.Errorf("the other request: %v", err)
+	}
+	if deleted != nil {
+		t.Errorf("the deletion: %v", deleted)
 	}
 }

@@ -64,8 +64,10 @@ func TestJournalLosesARetiredRequestOnceThatIsApplied(t *testing.T) {
 		}
 		withoutTable := c
 		withoutTable.Dir = t.TempDir()
-		if _, err := Open(withoutTable); !errors.Is(err, errRetired) || errors.Is(err, ErrDamaged) {
-			t.Fatalf("the table is built from the journal: %v", err)
+		if _, err := Open(withoutTable); !errors.Is(err, errRetired) {
+			t.Fatalf("building the table from the journal: got %v, want %v", err, errRetired)
+		} else if errors.Is(err, ErrDamaged) {
+			t.Fatalf("building the table from the journal: got %v, want an error other than %v", err, ErrDamaged)
 		}
 		closeNode(t, openOne(t, c))
 		closeNode(t, openOne(t, withoutTable))

@@ -34,8 +34,11 @@ func TestScrubFindsDamage(t *testing.T) {
 	case <-time.After(50 * time.Millisecond):
 	}
 	names, err := filepath.Glob(filepath.Join(cfg.Dir, "table", "*.sst"))
-	if err != nil || len(names) == 0 {
-		t.Fatalf("%v, %v", names, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(names) == 0 {
+		t.Fatal("table files: got none, want at least one")
 	}
 	f, err := os.OpenFile(names[0], os.O_WRONLY, 0)
 	if err != nil {

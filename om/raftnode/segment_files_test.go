@@ -33,8 +33,10 @@ func TestWriteRestoresADeletedOrReplacedSegment(t *testing.T) {
 					t.Fatal(err)
 				}
 				_, content := onlySegment(t, dir)
-				if last, err := readableEnd(t, path, content); err != nil || last != want {
-					t.Fatalf("the log ends at entry %d instead of %d: %v", last, want, err)
+				if last, err := readableEnd(t, path, content); err != nil {
+					t.Fatal(err)
+				} else if last != want {
+					t.Fatalf("last entry of the log: got %v, want %v", last, want)
 				}
 			}
 		})
@@ -52,7 +54,11 @@ func TestSegmentInAnotherDirectoryIsNotOverwritten(t *testing.T) {
 	_, before := onlySegment(t, dir)
 	s.fatal = func(error) {} // StoreLog returns the error too
 	err := s.StoreLog(&raft.Log{Index: 2})
-	if _, after := onlySegment(t, dir); err == nil || !bytes.Equal(before, after) {
-		t.Errorf("the write has succeeded, or has changed the other segment: %v", err)
+	_, after := onlySegment(t, dir)
+	if err == nil {
+		t.Error("the write: got no error, want one")
+	}
+	if !bytes.Equal(before, after) {
+		t.Error("the write has changed the other segment, want it untouched")
 	}
 }

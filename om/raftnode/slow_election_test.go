@@ -93,8 +93,10 @@ func TestTransferOnSlowDisks(t *testing.T) {
 		if err := old.Transfer(testContext(t), successor); err != nil {
 			t.Fatal(err)
 		}
-		if next := c.leader(); next.cfg.ID != successor || next.raft.CurrentTerm() != term+1 {
-			t.Errorf("%s leads in term %d, want %s in %d", next.cfg.ID, next.raft.CurrentTerm(), successor, term+1)
+		if next := c.leader(); next.cfg.ID != successor {
+			t.Errorf("leader: got %v, want %v", next.cfg.ID, successor)
+		} else if got := next.raft.CurrentTerm(); got != term+1 {
+			t.Errorf("term: got %v, want %v", got, term+1)
 		}
 	})
 }
@@ -116,8 +118,12 @@ func TestHeartbeatDoesNotLowerTheTerm(t *testing.T) {
 		if err := leader.trans.AppendEntries(id, address, heartbeat, &resp); err != nil {
 			t.Fatal(err)
 		}
-		if got := voter.raft.CurrentTerm(); resp.Success || got < term+2 {
-			t.Errorf("accepted: %t, term: %d, want a refusal and term %d", resp.Success, got, term+2)
+		got := voter.raft.CurrentTerm()
+		if resp.Success {
+			t.Error("the heartbeat is accepted, want a refusal")
+		}
+		if got < term+2 {
+			t.Errorf("term of the voter: got %v, want at least %v", got, term+2)
 		}
 	})
 }
@@ -169,11 +175,15 @@ func TestGroupDoesNotWaitForTheDisk(t *testing.T) {
 		go func() { written <- n.logs.votes.SetUint64([]byte("key"), 1) }()
 		synctest.Wait()
 		began := time.Now()
-		if _, err := n.Group(); err != nil || time.Since(began) > 0 {
-			t.Errorf("got %v after %s", err, time.Since(began))
+		if _, err := n.Group(); err != nil {
+			t.Error(err)
+		} else if got := time.Since(began); got > 0 {
+			t.Errorf("time that Group has waited: got %v, want 0", got)
 		}
-		if value, err := n.logs.votes.GetUint64([]byte("key")); err != nil || value != 0 {
-			t.Errorf("got %d, %v before the value is durable", value, err)
+		if value, err := n.logs.votes.GetUint64([]byte("key")); err != nil {
+			t.Errorf("before the value is durable: %v", err)
+		} else if value != 0 {
+			t.Errorf("before the value is durable: got %v, want 0", value)
 		}
 		if err := <-written; err != nil {
 			t.Error(err)
@@ -194,8 +204,10 @@ func TestSlowVoterDoesNotNameTheFormerLeader(t *testing.T) {
 		c.stop(old.cfg.ID)
 		time.Sleep(2 * time.Second)
 		var e *ozerr.Error
-		if err := voter.ReadIndex(testContext(t)); !errors.As(err, &e) || e.Detail != "" {
-			t.Errorf("got %v, want no leader", err)
+		if err := voter.ReadIndex(testContext(t)); !errors.As(err, &e) {
+			t.Errorf("got %v, want an *ozerr.Error that names no leader", err)
+		} else if e.Detail != "" {
+			t.Errorf("leader in the error: got %q, want none", e.Detail)
 		}
 		if voter.Leader() == "" {
 			t.Error("raft has forgotten the leader, so this test proves nothing")

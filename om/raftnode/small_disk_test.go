@@ -14,10 +14,16 @@ func TestFilesFitSmallDisk(t *testing.T) {
 	n := openOne(t, cfg)
 	defer closeNode(t, n)
 	free, err := freeBytes(cfg.Dir)
-	if used := 400<<20 - free; err != nil || used > 4<<20 {
-		t.Errorf("an empty node takes %d bytes: %v", used, err)
+	if used := 400<<20 - free; err != nil {
+		t.Error(err)
+	} else if used > 4<<20 {
+		t.Errorf("bytes that an empty node takes: got %v, want at most %v", used, 4<<20)
 	}
-	if o := cfg.tableOptions(); !o.CompactEarly || o.MemTableSize > 8<<20 {
-		t.Errorf("memtables of %d bytes, compacted early: %t", o.MemTableSize, o.CompactEarly)
+	o := cfg.tableOptions()
+	if !o.CompactEarly {
+		t.Error("CompactEarly: got false, want true")
+	}
+	if o.MemTableSize > 8<<20 {
+		t.Errorf("bytes of a memtable: got %v, want at most %v", o.MemTableSize, 8<<20)
 	}
 }

@@ -34,8 +34,12 @@ func TestInstallationOfASnapshotIsAtomic(t *testing.T) {
 			if err := s.recoverAtStart(tt.applied, tt.applied); err != nil {
 				t.Fatal(err)
 			}
-			if last, _ := logs.LastIndex(); s.index() != tt.wantCheckpoint || last != tt.wantLast {
-				t.Errorf("the checkpoint is at entry %d, and the log ends at %d", s.index(), last)
+			last, _ := logs.LastIndex()
+			if got := s.index(); got != tt.wantCheckpoint {
+				t.Errorf("the checkpoint is at entry %d, want %d", got, tt.wantCheckpoint)
+			}
+			if last != tt.wantLast {
+				t.Errorf("the log ends at entry %d, want %d", last, tt.wantLast)
 			}
 			if _, err := os.Stat(filepath.Join(s.dir, installingFile)); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("the record of the installation is left: %v", err)

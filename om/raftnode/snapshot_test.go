@@ -43,14 +43,20 @@ func TestOlderLogBehindAnInstalledSnapshotIsDropped(t *testing.T) {
 		if err := s.setCheckpoint(&checkpoint{Meta: meta, TableIndex: tt.checkpoint}); err != nil {
 			t.Fatal(err)
 		}
-		if s, err = openSnapshots(s.dir, logs); err != nil || s.index() != tt.checkpoint {
-			t.Fatalf("checkpoint %d, %v", s.index(), err)
+		s, err = openSnapshots(s.dir, logs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.index(); got != tt.checkpoint {
+			t.Fatalf("index of the checkpoint: got %v, want %v", got, tt.checkpoint)
 		}
 		if err := s.recoverAtStart(tt.applied, 0); (err != nil) != tt.wantErr {
 			t.Errorf("%+v: %v", tt, err)
 		}
-		if last, err := logs.LastIndex(); err != nil || last != tt.wantLast {
-			t.Errorf("%+v: the log ends at %d, %v", tt, last, err)
+		if last, err := logs.LastIndex(); err != nil {
+			t.Errorf("%+v: %v", tt, err)
+		} else if last != tt.wantLast {
+			t.Errorf("%+v: last entry of the log: got %v, want %v", tt, last, tt.wantLast)
 		}
 		if !tt.wantErr && tt.wantLast == 0 {
 			if err := logs.StoreLog(&raft.Log{Index: tt.checkpoint + 1, Term: 1}); err != nil {
@@ -108,9 +114,10 @@ func TestLogThatLostItsEnd(t *testing.T) {
 		if err := s.setCheckpoint(m); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.recoverAtStart(tt.checkpoint, tt.newest); errors.Is(err, ErrCorruptLog) != tt.refused ||
-			!tt.refused && err != nil {
-			t.Errorf("%+v: %v", tt, err)
+		if err := s.recoverAtStart(tt.checkpoint, tt.newest); tt.refused && !errors.Is(err, ErrCorruptLog) {
+			t.Errorf("%+v: got %v, want %v", tt, err, ErrCorruptLog)
+		} else if !tt.refused && err != nil {
+			t.Errorf("%+v: got %v, want no error", tt, err)
 		}
 		if err := logs.close(); err != nil {
 			t.Error(err)

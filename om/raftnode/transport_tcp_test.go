@@ -108,8 +108,10 @@ func TestStreamWithKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := make([]byte, 4)
-	if _, err := heard.Read(got); err != nil || string(got) != "raft" {
-		t.Errorf("%q %v", got, err)
+	if _, err := heard.Read(got); err != nil {
+		t.Error(err)
+	} else if string(got) != "raft" {
+		t.Errorf("received bytes: got %q, want %q", string(got), "raft")
 	}
 	if err := server.Close(); err != nil {
 		t.Error(err)

@@ -97,8 +97,11 @@ func forgetTerms(t *testing.T, dir string) {
 		removed = true
 		return os.Remove(path)
 	})
-	if err != nil || !removed {
-		t.Fatalf("the terms were not removed: %v", err)
+	if err != nil {
+		t.Fatalf("removing the terms: %v", err)
+	}
+	if !removed {
+		t.Fatal("found no file of terms to remove, want one")
 	}
 }
 

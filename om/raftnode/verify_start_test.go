@@ -25,8 +25,10 @@ func checkpointedNode(t *testing.T) (*Node, Config) {
 	}
 	mustPropose(t, n, createVolume("recent"))
 	mustPropose(t, n, createVolume("last"))
-	if damage, err := n.Scrub(); len(damage) > 0 || err != nil {
-		t.Fatalf("nothing is damaged yet: %v, %v", damage, err)
+	if damage, err := n.Scrub(); len(damage) > 0 {
+		t.Fatalf("nothing is damaged yet: got the damage %v, want none", damage)
+	} else if err != nil {
+		t.Fatalf("nothing is damaged yet: %v", err)
 	}
 	return n, cfg
 }
@@ -39,8 +41,11 @@ func harm(t *testing.T, pattern, how string) {
 	}
 	content, readErr := os.ReadFile(paths[0])
 	f, err := os.OpenFile(paths[0], os.O_WRONLY, 0)
-	if err != nil || readErr != nil {
-		t.Fatal(err, readErr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if readErr != nil {
+		t.Fatal(readErr)
 	}
 	defer f.Close()
 	switch at := max(bytes.Index(content, []byte(how)), 0); how {
@@ -178,7 +183,11 @@ func TestFollowerWithoutItsFolderIsNotReady(t *testing.T) {
 	n.trans.commits.first.Store(1) // as a leader's request does
 	before := n.CheckCaughtUp()
 	harm(t, filepath.Join(cfg.Dir, idFile), "remove")
-	if after := n.CheckCaughtUp(); before != nil || after == nil {
-		t.Errorf("before: %v; after: %v", before, after)
+	after := n.CheckCaughtUp()
+	if before != nil {
+		t.Errorf("error before the id file is removed: got %v, want none", before)
+	}
+	if after == nil {
+		t.Error("error after the id file is removed: got none, want one")
 	}
 }

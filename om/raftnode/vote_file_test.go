@@ -71,8 +71,10 @@ func TestFlippedBitIsNoSecondVote(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(copied, filepath.Base(path)), flipped, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if term, who, err := vote(t, copied); err == nil && (term != 7 || who != "one") {
-				t.Fatalf("a bit at %d of %s: the vote of term 7 for one is now of term %d for %q", at, filepath.Base(path), term, who)
+			if term, who, err := vote(t, copied); err == nil && term != 7 {
+				t.Fatalf("a bit at %v of %v: term of the vote: got %v, want 7", at, filepath.Base(path), term)
+			} else if err == nil && who != "one" {
+				t.Fatalf("a bit at %v of %v: candidate: got %q, want %q", at, filepath.Base(path), who, "one")
 			}
 		}
 	}
@@ -120,8 +122,12 @@ func TestScrubRepairsACopyOfTheVotes(t *testing.T) {
 	logs, _ := testLog(t, voted(t), 1<<20)
 	harm(t, logs.votes.path, "LastVoteCand")
 	for _, want := range []bool{true, false} {
-		if repaired, err := logs.votes.scrub(); repaired != want || err != nil {
-			t.Errorf("repaired: %t, want %t: %v", repaired, want, err)
+		repaired, err := logs.votes.scrub()
+		if repaired != want {
+			t.Errorf("repaired: got %v, want %v", repaired, want)
+		}
+		if err != nil {
+			t.Errorf("scrub: %v", err)
 		}
 	}
 }
@@ -188,8 +194,10 @@ func TestUnreadableVoteIsWrittenAnew(t *testing.T) {
 		if _, err := recoverVotes(path, onBadSectors(t, dir, bad)); err != nil {
 			t.Fatalf("the copy at %d can't be read: %v", bad, err)
 		}
-		if now, err := os.ReadFile(path); err != nil || !bytes.Equal(now, whole) {
-			t.Errorf("the copy at %d was not written anew (%v)", bad, err)
+		if now, err := os.ReadFile(path); err != nil {
+			t.Errorf("the copy at %v: %v", bad, err)
+		} else if !bytes.Equal(now, whole) {
+			t.Errorf("the copy at %v: not written anew: the file differs from the undamaged one", bad)
 		}
 		term, who, err := vote(t, dir)
 		if err != nil {
@@ -216,8 +224,11 @@ func TestNoVoteWithoutAGoodCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = recoverVotes(path, onBadSectors(t, dir, bad...))
-		if err == nil || errors.Is(markAsDamage(err), ErrDamaged) {
-			t.Fatalf("unreadable at %d: %v", bad, err)
+		if err == nil {
+			t.Fatalf("unreadable at %v: got no error, want one", bad)
+		}
+		if errors.Is(markAsDamage(err), ErrDamaged) {
+			t.Fatalf("unreadable at %v: got %v, want an error that does not count as damage", bad, err)
 		}
 		if strings.Contains(err.Error(), "\n") {
 			t.Errorf("got %q, want an error of one line", err)
@@ -227,8 +238,10 @@ func TestNoVoteWithoutAGoodCopy(t *testing.T) {
 				t.Errorf("got %v, want an error with %q", err, want)
 			}
 		}
-		if after, err := os.ReadFile(path); err != nil || !bytes.Equal(before, after) {
-			t.Errorf("refused, and changed all the same (%v)", err)
+		if after, err := os.ReadFile(path); err != nil {
+			t.Error(err)
+		} else if !bytes.Equal(before, after) {
+			t.Error("the file was refused and changed all the same, want it untouched")
 		}
 	}
 	refused(0, ballotSize)
@@ -258,8 +271,10 @@ func TestVoteNeedsBothCopies(t *testing.T) {
 		if err := v.Set([]byte("LastVoteCand"), []byte("two")); err == nil {
 			t.Errorf("a vote counts without its copy at %d", bad)
 		}
-		if who, err := v.Get([]byte("LastVoteCand")); err != nil || string(who) != "one" {
-			t.Errorf("a vote that failed is remembered: %q, %v", who, err)
+		if who, err := v.Get([]byte("LastVoteCand")); err != nil {
+			t.Errorf("after a vote that failed: %v", err)
+		} else if string(who) != "one" {
+			t.Errorf("after a vote that failed: remembered candidate: got %q, want %q", string(who), "one")
 		}
 	}
 }
@@ -289,7 +304,9 @@ func TestEachCopyOfAVoteIsSynced(t *testing.T) {
 	var calls []string
 	v.file = recordedFile{v.file, &calls}
 	err = errors.Join(v.SetUint64([]byte("CurrentTerm"), 7), v.file.Close())
-	if got := strings.Join(calls, " "); err != nil || got != "write sync write sync" {
-		t.Errorf("%s, %v", got, err)
+	if got := strings.Join(calls, " "); err != nil {
+		t.Error(err)
+	} else if got != "write sync write sync" {
+		t.Errorf("calls: got %q, want %q", got, "write sync write sync")
 	}
 }

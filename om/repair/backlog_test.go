@@ -14,13 +14,20 @@ func TestRebuildWaitsForASpareAndThenAdvances(t *testing.T) {
 	c.disks[0].power(false)
 	c.pass(10 * time.Minute)
 	waiting := rebuild()
-	if waiting.Obstacle != NoSpare || !waiting.Nodes["dn00"] {
-		t.Fatalf("without a spare: %+v", waiting)
+	if waiting.Obstacle != NoSpare {
+		t.Fatalf("without a spare: obstacle: got %v, want %v", waiting.Obstacle, NoSpare)
+	}
+	if !waiting.Nodes["dn00"] {
+		t.Fatalf("without a spare: got the datanodes %v, want dn00 among them", waiting.Nodes)
 	}
 	c.addDisk("a")
 	c.until("a part is done", func() bool { return rebuild().Done > 0 })
-	if b := rebuild(); b.Obstacle != NoObstacle || b.Done+b.Left != waiting.Left {
-		t.Errorf("with a spare: %+v, after %+v", b, waiting)
+	b := rebuild()
+	if b.Obstacle != NoObstacle {
+		t.Errorf("with a spare: obstacle: got %v, want %v", b.Obstacle, NoObstacle)
+	}
+	if b.Done+b.Left != waiting.Left {
+		t.Errorf("with a spare: sum of done and left: got %v, want %v", b.Done+b.Left, waiting.Left)
 	}
 	c.until("all is done", func() bool { return len(c.repl.Backlogs(nil)) == 0 })
 }

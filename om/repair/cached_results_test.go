@@ -66,9 +66,12 @@ func (a *audit) compare(t interface{ Fatalf(string, ...any) }) {
 		return
 	}
 	got, want := a.m.lastAssessment.Load(), a.full
-	if !proto.Equal(got.ReplicationReport, want.ReplicationReport) || got.summary() != want.summary() {
-		t.Fatalf("the round has found\n%v\n%s\nbut all containers give\n%v\n%s",
-			got.ReplicationReport, got.summary(), want.ReplicationReport, want.summary())
+	if !proto.Equal(got.ReplicationReport, want.ReplicationReport) {
+		t.Fatalf("the round has the report\n%v\nbut all containers give\n%v",
+			got.ReplicationReport, want.ReplicationReport)
+	}
+	if got.summary() != want.summary() {
+		t.Fatalf("the round has the summary\n%v\nbut all containers give\n%v", got.summary(), want.summary())
 	}
 }
 
@@ -168,6 +171,6 @@ func TestARoundReadsOnlyWhatHasChanged(t *testing.T) {
 		f.runRound(t, maxCacheAge/4)
 	}
 	if read < 200 || read > 220 {
-		t.Errorf("read %d of 200 containers within the maximum age of a cached result", read)
+		t.Errorf("read %v of 200 containers within the maximum age of a cached result, want 200 to 220", read)
 	}
 }

@@ -185,8 +185,12 @@ func (c *cluster) propose(_ context.Context, req *ompb.Request) (*ompb.Response,
 	case *ompb.Request_SetMissingBlocks, *ompb.Request_SetBadBlocks: // only a new leader reads them
 	case *ompb.Request_ForgetContainers:
 		for _, id := range op.ForgetContainers.Containers {
-			if c.listed[id] != 0 || !c.log[id].Fenced {
-				c.Fatalf("container %d is forgotten too early\n%s", id, c.describe())
+			if c.listed[id] != 0 {
+				c.Fatalf("container %v is forgotten too early: listed blocks: got %v, want 0\n%s",
+					id, c.listed[id], c.describe())
+			}
+			if !c.log[id].Fenced {
+				c.Fatalf("container %v is forgotten too early: fenced: got false, want true\n%s", id, c.describe())
 			}
 			delete(c.log, id)
 			c.retired = append(c.retired, id)

@@ -39,8 +39,11 @@ func TestNodesLeaveDuringAConversion(t *testing.T) {
 			}
 		}
 		c.pass(time.Hour)
-		if c.log[1].Encoding != nil || c.margin(1) != 2 {
-			t.Errorf("the container depends on datanodes that are %s: %s", state, c.describe())
+		if c.log[1].Encoding != nil {
+			t.Errorf("with datanodes that are %v: encoding: got %v, want none\n%s",
+				state, c.log[1].Encoding, c.describe())
+		} else if got := c.margin(1); got != 2 {
+			t.Errorf("with datanodes that are %v: margin: got %v, want 2\n%s", state, got, c.describe())
 		}
 		for _, d := range c.disks {
 			c.setState(d, ompb.InService)
@@ -65,11 +68,17 @@ func TestRestoredObjectsThatShardsLack(t *testing.T) {
 	c.listed[1] = twelveBlocks
 	c.repl.ReportIncomplete(1) // as its datanodes do
 	c.pass(time.Hour)
-	if c.deletions() > 0 || c.report().Encoding.WaitingFor["repair"] != 1 {
-		t.Errorf("orders: %v\n%s", c.given, c.describe())
+	if got := c.deletions(); got > 0 {
+		t.Errorf("deletions: got %v, want 0\n%s", got, c.describe())
+	} else if got := c.report().Encoding.WaitingFor["repair"]; got != 1 {
+		t.Errorf("containers that wait for repair: got %v, want 1\n%s", got, c.describe())
 	}
-	if missing, _ := c.repl.findMissing(); !missing[1].has(5) || missing[1].has(4) {
-		t.Errorf("missing: %v", missing[1])
+	missing, _ := c.repl.findMissing()
+	if !missing[1].has(5) {
+		t.Errorf("got the missing blocks %v, want block 5 among them", missing[1])
+	}
+	if missing[1].has(4) {
+		t.Errorf("got the missing blocks %v, want block 4 not among them", missing[1])
 	}
 	c.free(1, 1<<5)
 	c.settle("none")
@@ -84,8 +93,10 @@ func TestAContainerWithALostBlockIsNotEncoded(t *testing.T) {
 	c.log[1].Fenced = true
 	c.setScheme(rs22)
 	c.pass(10 * time.Minute)
-	if c.given["write_shard"] > 0 || c.report().Encoding.WaitingFor["repair"] != 1 {
-		t.Errorf("orders %v\n%s", c.given, c.describe())
+	if c.given["write_shard"] > 0 {
+		t.Errorf("orders to write a shard: got %v, want 0\n%s", c.given["write_shard"], c.describe())
+	} else if got := c.report().Encoding.WaitingFor["repair"]; got != 1 {
+		t.Errorf("containers that wait for repair: got %v, want 1\n%s", got, c.describe())
 	}
 }
 
@@ -133,8 +144,10 @@ func TestRestoredMetadataWithOneOldShard(t *testing.T) {
 		d.heartbeat()
 	}
 	c.listed[1] &^= 1 << 5 // cluster.setShards allows no switch to replicas that lack blocks
-	if err := c.repl.round(t.Context(), c.now); err != nil || c.log[1].Encoding != nil {
-		t.Errorf("the replicas are not used: %v\n%s", err, c.describe())
+	if err := c.repl.round(t.Context(), c.now); err != nil {
+		t.Errorf("round: %v\n%s", err, c.describe())
+	} else if c.log[1].Encoding != nil {
+		t.Errorf("got the encoding %v, want the replicas to be used\n%s", c.log[1].Encoding, c.describe())
 	}
 }
 
@@ -168,8 +181,11 @@ func TestOrdersWithoutAResultAreNotRepeated(t *testing.T) {
 			c.pass(30 * time.Minute)
 			clear(c.given)
 			c.pass(time.Hour)
-			if len(c.given) > 0 || c.report().Encoding.Degraded.GetContainers() > 0 {
-				t.Fatalf("the orders %v are repeated: %s", c.given, c.describe())
+			if len(c.given) > 0 {
+				t.Fatalf("the orders %v are repeated, want none\n%s", c.given, c.describe())
+			}
+			if got := c.report().Encoding.Degraded.GetContainers(); got > 0 {
+				t.Fatalf("degraded containers: got %v, want 0\n%s", got, c.describe())
 			}
 			c.listed[1] = twelveBlocks
 			for i := range 3 {

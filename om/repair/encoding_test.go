@@ -54,13 +54,15 @@ func TestConversionThereAndBack(t *testing.T) {
 		t.Fatalf("container 1 is fenced after five minutes, want it unfenced: %v", c.log[1])
 	}
 	c.setScheme(rs42)
-	if r := c.report().Encoding; r.Waiting.Bytes != data || r.WaitingFor["turn"] != 10 {
-		t.Errorf("at first: %v", r)
+	if r := c.report().Encoding; r.Waiting.Bytes != data {
+		t.Errorf("at first: waiting bytes: got %v, want %v", r.Waiting.Bytes, data)
+	} else if r.WaitingFor["turn"] != 10 {
+		t.Errorf("at first: containers that wait for their turn: got %v, want 10", r.WaitingFor["turn"])
 	}
 	c.until("the first switch", func() bool { return c.log[1].Encoding != nil })
 	c.pass(c.cfg.DeleteGrace - simTick)
-	if c.deletions() > 0 {
-		t.Error("replicas are deleted while clients may read them")
+	if got := c.deletions(); got > 0 {
+		t.Errorf("deletions while clients may read the replicas: got %v, want 0", got)
 	}
 	c.settle(rs42)
 	r := c.report().Encoding
@@ -132,8 +134,12 @@ func TestWhatAConversionWaitsFor(t *testing.T) {
 			c.setScheme(rs42)
 			test.cause(c)
 			c.pass(20 * time.Minute)
-			if r := c.report().Encoding; r.WaitingFor[test.waits] != 1 || c.given["write_shard"] > 0 {
-				t.Errorf("%v after the orders %v", r, c.given)
+			r := c.report().Encoding
+			if r.WaitingFor[test.waits] != 1 {
+				t.Errorf("containers that wait for %v: got %v, want 1", test.waits, r.WaitingFor[test.waits])
+			}
+			if c.given["write_shard"] > 0 {
+				t.Errorf("orders to write a shard: got %v, want 0", c.given["write_shard"])
 			}
 			test.relief(c)
 			c.settle(rs42)
@@ -152,8 +158,11 @@ func TestContainersThatStayReplicated(t *testing.T) {
 		c.setScheme(rs22)
 		cause(c)
 		c.pass(20 * time.Minute)
-		if c.report().Encoding.Replicated.Containers != 1 || c.given["write_shard"] > 0 {
-			t.Errorf("%s: %s", name, c.describe())
+		if got := c.report().Encoding.Replicated.Containers; got != 1 {
+			t.Errorf("%v: replicated containers: got %v, want 1\n%s", name, got, c.describe())
+		}
+		if c.given["write_shard"] > 0 {
+			t.Errorf("%v: orders to write a shard: got %v, want 0\n%s", name, c.given["write_shard"], c.describe())
 		}
 	}
 }
@@ -299,8 +308,11 @@ func TestTooManyShardsAreLost(t *testing.T) {
 	c.pass(5 * time.Minute)
 	clear(c.given)
 	c.pass(time.Hour)
-	if len(c.given) > 0 || c.report().ByHealth["MISSING"] != 1 {
-		t.Fatalf("orders %v\n%s", c.given, c.describe())
+	if len(c.given) > 0 {
+		t.Fatalf("got the orders %v, want none\n%s", c.given, c.describe())
+	}
+	if got := c.report().ByHealth["MISSING"]; got != 1 {
+		t.Fatalf("missing containers: got %v, want 1\n%s", got, c.describe())
 	}
 	missing, _ := c.repl.findMissing()
 	var locals []uint64
@@ -309,8 +321,11 @@ func TestTooManyShardsAreLost(t *testing.T) {
 			locals = append(locals, local)
 		}
 	}
-	if len(locals) != 12 || len(missing[1].possibleHolders) != 3 {
-		t.Errorf("blocks %v are missing, and may be on %v", locals, missing[1].possibleHolders)
+	if len(locals) != 12 {
+		t.Errorf("got the missing blocks %v, want 12 blocks", locals)
+	}
+	if len(missing[1].possibleHolders) != 3 {
+		t.Errorf("got the possible holders %v, want 3", missing[1].possibleHolders)
 	}
 	c.member(1, 5).power(true)
 	c.settle(rs22)
@@ -391,8 +406,11 @@ func TestNarrowStripesAreWidenedOnce(t *testing.T) {
 	flapping := c.addDisk("a")
 	flapping.capacity = smallReserve + twelveBlocks.bytes()/2
 	c.pass(time.Hour)
-	if len(c.given) > 0 || c.report().Encoding.Encoded.Containers != 3 {
-		t.Fatalf("orders %v\n%s", c.given, c.describe())
+	if len(c.given) > 0 {
+		t.Fatalf("got the orders %v, want none\n%s", c.given, c.describe())
+	}
+	if got := c.report().Encoding.Encoded.Containers; got != 3 {
+		t.Fatalf("encoded containers: got %v, want 3\n%s", got, c.describe())
 	}
 	flapping.capacity = 10 << 30
 	for i := range 20 {
@@ -484,8 +502,10 @@ func TestTheLeastRedundantContainersComeFirst(t *testing.T) {
 	c.shard(9, (slices.Index(c.log[9].Nodes, "dn00")+1)%4).damaged = true
 	c.disks[0].heartbeat()
 	c.member(9, (slices.Index(c.log[9].Nodes, "dn00")+1)%4).heartbeat()
-	if r, err := c.repl.Report(&ompb.GetReplication{Plan: &ompb.Plan{}}); err != nil || r.Steps[0].Container != 9 {
-		t.Errorf("plan %v, %v", r.GetSteps(), err)
+	if r, err := c.repl.Report(&ompb.GetReplication{Plan: &ompb.Plan{}}); err != nil {
+		t.Errorf("plan: %v", err)
+	} else if r.Steps[0].Container != 9 {
+		t.Errorf("container of the first step: got %v, want 9", r.Steps[0].Container)
 	}
 }
 
@@ -516,8 +536,11 @@ func TestRestoredMetadata(t *testing.T) {
 			if test.preserved {
 				c.listed[1] = 0 // they were all written after the backup
 				c.pass(time.Hour)
-				if c.deletions() > 0 || c.log[1].Encoding == nil {
-					t.Errorf("orders for a preserved container: %v", c.given)
+				if got := c.deletions(); got > 0 {
+					t.Errorf("deletions for a preserved container: got %v, want 0", got)
+				}
+				if c.log[1].Encoding == nil {
+					t.Error("encoding of the preserved container: got none, want one")
 				}
 				return
 			}
@@ -531,8 +554,10 @@ func TestShardsOfAnUnknownContainerAreKept(t *testing.T) {
 	delete(c.log, 1)
 	c.elect()
 	c.pass(time.Hour)
-	if len(c.given) > 0 || c.repl.UnknownContainers() != 1 {
-		t.Errorf("orders %v, %d unknown containers", c.given, c.repl.UnknownContainers())
+	if len(c.given) > 0 {
+		t.Errorf("got the orders %v, want none", c.given)
+	} else if got := c.repl.UnknownContainers(); got != 1 {
+		t.Errorf("unknown containers: got %v, want 1", got)
 	}
 }
 
@@ -541,8 +566,12 @@ func TestDecommissioningMovesShards(t *testing.T) {
 	leaver := c.disks[0]
 	c.setState(leaver, ompb.Decommissioning)
 	c.pass(10 * time.Minute)
-	if c.reg.State("dn00") != ompb.Decommissioning || c.report().Encoding.WithoutSpare != 3 {
-		t.Fatalf("without a spare datanode: %s", c.describe())
+	if got := c.reg.State("dn00"); got != ompb.Decommissioning {
+		t.Fatalf("without a spare datanode: state of dn00: got %v, want %v\n%s",
+			got, ompb.Decommissioning, c.describe())
+	}
+	if got := c.report().Encoding.WithoutSpare; got != 3 {
+		t.Fatalf("without a spare datanode: containers without a spare: got %v, want 3\n%s", got, c.describe())
 	}
 	c.addDisk("g").heartbeat()
 	plan, err := c.repl.Report(&ompb.GetReplication{Plan: &ompb.Plan{}})
@@ -562,8 +591,11 @@ func TestDecommissioningMovesShards(t *testing.T) {
 		t.Errorf("the manager has work after a dry run, want it idle\n%s", c.describe())
 	}
 	c.settle(rs42)
-	if c.reg.State("dn00") != ompb.Decommissioned || len(leaver.shards) != 3 {
-		t.Error(c.describe())
+	if got := c.reg.State("dn00"); got != ompb.Decommissioned {
+		t.Errorf("state of dn00: got %v, want %v\n%s", got, ompb.Decommissioned, c.describe())
+	}
+	if len(leaver.shards) != 3 {
+		t.Errorf("shards on dn00: got %v, want 3\n%s", len(leaver.shards), c.describe())
 	}
 }
 
@@ -589,8 +621,11 @@ func TestAnEmptyContainerHoldsNoDecommissioningUp(t *testing.T) {
 	c.free(1, twelveBlocks)
 	c.setState(leaver, ompb.Decommissioning)
 	c.pass(10 * time.Minute)
-	if c.reg.State(leaver.node.Id) != ompb.Decommissioned || c.log[1].Fenced {
-		t.Error(c.describe())
+	if got := c.reg.State(leaver.node.Id); got != ompb.Decommissioned {
+		t.Errorf("state of the leaving datanode: got %v, want %v\n%s", got, ompb.Decommissioned, c.describe())
+	}
+	if c.log[1].Fenced {
+		t.Errorf("container 1 is fenced, want it unfenced\n%s", c.describe())
 	}
 }
 
@@ -604,8 +639,8 @@ func TestAutoFollowsTheCluster(t *testing.T) {
 	}
 	c.disks[0].power(false)
 	c.pass(time.Hour)
-	if c.report().Encoding.AutoScheme != rs42 {
-		t.Error("an outage changes the scheme")
+	if got := c.report().Encoding.AutoScheme; got != rs42 {
+		t.Errorf("automatic scheme during an outage: got %v, want %v", got, rs42)
 	}
 	for i, scheme := range []string{rs32, rs22, "none"} {
 		c.setState(c.disks[i], ompb.Decommissioning)
@@ -637,8 +672,10 @@ func TestASmallerSchemeAfterTheLossOfAllParity(t *testing.T) {
 					}
 					c.pass(rebootGrace)
 				}
-				if ompb.SchemeOf(c.log[1].Encoding).String() != test.to || c.report().ByHealth["HEALTHY"] != 1 {
-					t.Error(c.describe())
+				if got := ompb.SchemeOf(c.log[1].Encoding).String(); got != test.to {
+					t.Errorf("scheme: got %v, want %v\n%s", got, test.to, c.describe())
+				} else if got := c.report().ByHealth["HEALTHY"]; got != 1 {
+					t.Errorf("healthy containers: got %v, want 1\n%s", got, c.describe())
 				}
 			})
 		}
@@ -716,8 +753,9 @@ func TestMaintenanceLeavesAShardToSpare(t *testing.T) {
 	c.disks[0].power(false)
 	c.setState(c.disks[1], ompb.EnteringMaintenance)
 	c.pass(time.Hour)
-	if c.reg.State("dn01") != ompb.EnteringMaintenance {
-		t.Error("a second datanode can be turned off")
+	if got := c.reg.State("dn01"); got != ompb.EnteringMaintenance {
+		t.Errorf("state of a second datanode, which must not be turned off: got %v, want %v",
+			got, ompb.EnteringMaintenance)
 	}
 	c.addDisk("g")
 	c.addDisk("h")
@@ -737,8 +775,10 @@ func TestShardsSpreadWhenMachinesAreAdded(t *testing.T) {
 	c.addDisk("c")
 	c.until("two shards on each machine", func() bool { return c.report().Encoding.Exposed == 0 })
 	c.settle(rs42)
-	if c.given["write_shard"] != 8 || c.report().ByHealth["HEALTHY"] != 4 {
-		t.Errorf("orders %v\n%s", c.given, c.describe())
+	if c.given["write_shard"] != 8 {
+		t.Errorf("orders to write a shard: got %v, want 8\n%s", c.given["write_shard"], c.describe())
+	} else if got := c.report().ByHealth["HEALTHY"]; got != 4 {
+		t.Errorf("healthy containers: got %v, want 4\n%s", got, c.describe())
 	}
 }
 
@@ -761,8 +801,10 @@ func TestTheBalancerMovesShards(t *testing.T) {
 			t.Errorf("container %d is on %v", id, domains)
 		}
 	}
-	if n := len(empty.shards); n != 4 || c.report().Balancer.MovedContainers != 4 { // from the other disk of its machine
-		t.Errorf("%d shards were moved: %v", n, c.report().Balancer)
+	if n := len(empty.shards); n != 4 { // from the other disk of its machine
+		t.Errorf("shards on the empty disk: got %v, want 4", n)
+	} else if got := c.report().Balancer.MovedContainers; got != 4 {
+		t.Errorf("moved containers: got %v, want 4", got)
 	}
 }
 

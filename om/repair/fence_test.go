@@ -24,8 +24,12 @@ func TestAnEmptyContainerIsForgotten(t *testing.T) {
 		}
 	}
 	c.pass(time.Hour)
-	if !c.log[id].GetFenced() || slices.Contains(c.log[id].Nodes, away.node.Id) {
-		t.Fatalf("while a datanode is away:\n%s", c.describe())
+	if !c.log[id].GetFenced() {
+		t.Fatalf("while a datanode is away: the container is unfenced, want it fenced\n%s", c.describe())
+	}
+	if slices.Contains(c.log[id].Nodes, away.node.Id) {
+		t.Fatalf("while a datanode is away: members: got %q, want it without %q\n%s",
+			c.log[id].Nodes, away.node.Id, c.describe())
 	}
 	away.power(true)
 	c.until("it is forgotten", func() bool { return c.log[id] == nil })
@@ -53,8 +57,10 @@ func TestShardsOfARetiredContainerAreErased(t *testing.T) {
 	c.listed[1], c.retired = 0, []uint64{1}
 	c.elect()
 	c.pass(time.Minute)
-	if c.view.IsHeld(1) || c.repl.UnknownContainers() != 0 {
-		t.Errorf("orders %v, %d unknown containers", c.given, c.repl.UnknownContainers())
+	if c.view.IsHeld(1) {
+		t.Errorf("the retired container is still held after the orders %v, want it deleted", c.given)
+	} else if got := c.repl.UnknownContainers(); got != 0 {
+		t.Errorf("unknown containers: got %v, want 0", got)
 	}
 }
 
@@ -75,8 +81,12 @@ func TestAnEmptyContainerKeepsNoDeadDatanode(t *testing.T) {
 	dead := c.member(id, 0)
 	dead.power(false)
 	c.pass(time.Hour)
-	if slices.Contains(c.log[id].GetNodes(), dead.node.Id) || c.log[kept].Fenced {
-		t.Error(c.describe())
+	if slices.Contains(c.log[id].GetNodes(), dead.node.Id) {
+		t.Errorf("members of the empty container: got %q, want it without %q\n%s",
+			c.log[id].GetNodes(), dead.node.Id, c.describe())
+	}
+	if c.log[kept].Fenced {
+		t.Errorf("the container with data is fenced, want it unfenced\n%s", c.describe())
 	}
 }
 

@@ -98,8 +98,12 @@ func (d *disk) reportIfIncomplete() {
 func (c *cluster) compareGoodCopies() {
 	for _, counted := range c.copies()[0].Copies {
 		r := c.disk(counted.Server).replicas[1]
-		if counted.Condition == safety.Good && (r == nil || r.blocks != twelveBlocks) {
-			c.Fatalf("%s counts as a good copy\n%s", counted.Server, c.describe())
+		if counted.Condition == safety.Good && r == nil {
+			c.Fatalf("%v counts as a good copy: replica: got none, want one\n%s", counted.Server, c.describe())
+		}
+		if counted.Condition == safety.Good && r.blocks != twelveBlocks {
+			c.Fatalf("%v counts as a good copy: blocks: got %v, want %v\n%s",
+				counted.Server, r.blocks, twelveBlocks, c.describe())
 		}
 	}
 }

@@ -113,8 +113,10 @@ func TestOpenContainerWithTooFewMembers(t *testing.T) {
 	c := newCluster(t, "abc", 1)
 	info := c.log[c.write("THREE")]
 	info.State, info.Nodes = dnpb.ContainerState_OPEN, info.Nodes[:2]
-	if c.goodCopies() != 2 || c.copies()[0].Wanted != 3 {
-		t.Error(c.copies())
+	if got := c.goodCopies(); got != 2 {
+		t.Errorf("good copies: got %v, want 2", got)
+	} else if got := c.copies()[0].Wanted; got != 3 {
+		t.Errorf("wanted copies: got %v, want 3", got)
 	}
 }
 
@@ -124,8 +126,10 @@ func TestManyBadBlocksAreAllRemembered(t *testing.T) {
 	for local := range uint64(5000) {
 		c.repl.ReportBadBlock(at.node, &commonpb.BlockID{Container: 1, Local: 1 + local})
 	}
-	if err := c.repl.round(t.Context(), c.now); err != nil || len(c.repl.storedBad.rows[at]) != 5000 {
-		t.Errorf("%d are stored; %v", len(c.repl.storedBad.rows[at]), err)
+	if err := c.repl.round(t.Context(), c.now); err != nil {
+		t.Error(err)
+	} else if len(c.repl.storedBad.rows[at]) != 5000 {
+		t.Errorf("stored bad blocks: got %v, want 5000", len(c.repl.storedBad.rows[at]))
 	}
 	c.until("the row is deleted", func() bool { return len(c.repl.storedBad.rows) == 0 })
 }

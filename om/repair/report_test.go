@@ -19,8 +19,11 @@ func TestReplacedWhileFreedBlocksWait(t *testing.T) {
 	}
 	c.listed[1] = 0
 	c.pass(time.Minute)
-	if r := c.report(); len(c.copies()) != 0 || !c.repl.Replaced(lost.node.Id) {
-		t.Errorf("no object needs the datanode, but it does not count as replaced: %v", r)
+	r := c.report()
+	if got := len(c.copies()); got != 0 {
+		t.Errorf("no object needs the datanode: groups of copies: got %v, want 0\n%v", got, r)
+	} else if !c.repl.Replaced(lost.node.Id) {
+		t.Errorf("no object needs the datanode: counts as replaced: got false, want true\n%v", r)
 	}
 }
 
@@ -32,8 +35,10 @@ func TestCompleteStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, d := range c.disks {
-		if r, err := c.repl.CompleteStatus(); err != nil || r.LeaderReady {
-			t.Fatalf("before %s has reported: %v, %v", d.node.Id, r, err)
+		if r, err := c.repl.CompleteStatus(); err != nil {
+			t.Fatalf("before %v has reported: %v", d.node.Id, err)
+		} else if r.LeaderReady {
+			t.Fatalf("before %v has reported: LeaderReady: got true, want false", d.node.Id)
 		}
 		d.heartbeat()
 	}
@@ -56,7 +61,9 @@ func TestCompleteStatusAfterGrowth(t *testing.T) {
 	c.pass(time.Minute)
 	c.addDisk("b").heartbeat()
 	c.addDisk("c").heartbeat()
-	if r, err := c.repl.CompleteStatus(); err != nil || r.Encoding.Exposed != 1 {
-		t.Errorf("all copies are on one of three machines, but the report is %v, %v", r, err)
+	if r, err := c.repl.CompleteStatus(); err != nil {
+		t.Error(err)
+	} else if r.Encoding.Exposed != 1 {
+		t.Errorf("exposed containers, with all copies on one of three machines: got %v, want 1", r.Encoding.Exposed)
 	}
 }

@@ -18,8 +18,11 @@ func TestRepairsGoOnWithoutASpareDatanode(t *testing.T) {
 	d.wipe()
 	c.repl.running.failures[replicaKey{id, d.node.Id}] = failure{count: hopelessAfter, until: c.now}
 	c.pass(2 * time.Minute)
-	if d.replicas[id] == nil || d.replicas[id].blocks != twelveBlocks {
-		t.Errorf("the replica is not repaired\n%s", c.describe())
+	if d.replicas[id] == nil {
+		t.Errorf("the replica is missing, want it repaired\n%s", c.describe())
+	} else if d.replicas[id].blocks != twelveBlocks {
+		t.Errorf("blocks of the repaired replica: got %v, want %v\n%s",
+			d.replicas[id].blocks, twelveBlocks, c.describe())
 	}
 }
 

@@ -45,7 +45,7 @@ func TestCopiesWithProgressAreNotLate(t *testing.T) {
 	wait()
 	r.running.expire(now)
 	if len(r.running.tasks) > 0 {
-		t.Error("a copy without progress is still waited for")
+		t.Errorf("tasks after a copy has made no progress: got %v, want 0", len(r.running.tasks))
 	}
 }
 
@@ -57,8 +57,10 @@ func TestCheckWithoutAnAnswerIsRepeated(t *testing.T) {
 	repair := planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}, Check: &planner.Check{Urgent: true}}
 	m.running.tasks[replicaKey{1, "dn1"}] = &task{Step: repair, withdraw: func() {}}
 	m.running.expire(time.Now())
-	if k := m.damage.pendingCheck(1); k == nil || !k.Urgent {
-		t.Errorf("after the order was given up, the check is %+v", k)
+	if k := m.damage.pendingCheck(1); k == nil {
+		t.Error("after the order was given up: pending check: got none, want one")
+	} else if !k.Urgent {
+		t.Errorf("after the order was given up: got the check %+v, want an urgent one", k)
 	}
 }
 

@@ -201,8 +201,11 @@ func (s *simulation) propose(_ context.Context, req *ompb.Request) (*ompb.Respon
 		return &ompb.Response{}, nil
 	case *ompb.Request_ForgetContainers:
 		for _, id := range op.ForgetContainers.Containers {
-			if len(s.blocks[id]) > 0 || !s.log[id].Fenced {
-				s.Fatalf("container %d is forgotten too early", id)
+			if len(s.blocks[id]) > 0 {
+				s.Fatalf("container %v is forgotten too early: blocks: got %v, want 0", id, len(s.blocks[id]))
+			}
+			if !s.log[id].Fenced {
+				s.Fatalf("container %v is forgotten too early: fenced: got false, want true", id)
 			}
 			delete(s.log, id)
 		}
@@ -547,7 +550,10 @@ func TestBlocksThatMayBeCommitted(t *testing.T) {
 		s.nodes[0].replicas[1] = &simReplica{state: dnpb.ContainerState_UNHEALTHY, blocks: map[uint64]bool{100: true}, rotten: true}
 		for range 50 * time.Minute / simTick {
 			s.tick()
-			if s.nodes[0].replicas[1] == nil || !s.nodes[0].replicas[1].blocks[100] {
+			if s.nodes[0].replicas[1] == nil {
+				rt.Fatalf("the replica with block 100 is gone, and the container not fenced\n%s", s.describe())
+			}
+			if !s.nodes[0].replicas[1].blocks[100] {
 				rt.Fatalf("block 100 is gone, and the container not fenced\n%s", s.describe())
 			}
 		}

@@ -14,7 +14,7 @@ func TestOnlyAnUrgentRepairTakesTheLastRoom(t *testing.T) {
 	c.fillTo(80)
 	c.disks[0].power(false)
 	if peak := c.peakDuring(30 * time.Minute); peak <= 80 || peak > 85 {
-		t.Fatalf("after the loss of one disk, another is %d%% full", peak)
+		t.Fatalf("after the loss of one disk, another is %v%% full, want 81%% to 85%%", peak)
 	}
 	c.disks[1].power(false)
 	if peak := c.peakDuring(30 * time.Minute); peak <= 85 {
@@ -123,8 +123,12 @@ func TestAConversionThatWaitsForOneFullMachineIsReported(t *testing.T) {
 	}
 	c.setScheme(rs22)
 	c.pass(10 * time.Minute)
-	if r := c.report().Encoding; r.WaitingFor["datanodes"] == 0 || len(r.Shortfalls) != 2 {
-		t.Errorf("the report does not say that space is missing: %v", r)
+	r := c.report().Encoding
+	if r.WaitingFor["datanodes"] == 0 {
+		t.Error("while space is missing: containers that wait for datanodes: got none, want at least one")
+	}
+	if len(r.Shortfalls) != 2 {
+		t.Errorf("while space is missing: shortfalls: got %v, want 2", len(r.Shortfalls))
 	}
 }
 

@@ -27,12 +27,21 @@ func TestPlanForALeavingNode(t *testing.T) {
 				return x.Container == id && x.What == "copy" && x.Replaces == leaver
 			})
 			member, elsewhere := slices.Contains(info.Nodes, leaver), len(s.nodes) > len(info.Nodes)
-			if (copied && !member) || (!copied && member && elsewhere && len(s.blocks[id]) > 0) {
-				rt.Fatalf("container %d on %v: copied=%t in %v", id, info.Nodes, copied, report.Steps)
+			if copied && !member {
+				rt.Fatalf("container %v on %v: got the steps %v, want no copy that replaces %v",
+					id, info.Nodes, report.Steps, leaver)
+			}
+			if !copied && member && elsewhere && len(s.blocks[id]) > 0 {
+				rt.Fatalf("container %v on %v: got the steps %v, want a copy that replaces %v",
+					id, info.Nodes, report.Steps, leaver)
 			}
 		}
-		if after := s.describe(); after != before || !s.repl.idle() {
-			rt.Fatalf("the plan was carried out:\n%s", after)
+		after := s.describe()
+		if after != before {
+			rt.Fatalf("the plan was carried out: got\n%v\nwant\n%v", after, before)
+		}
+		if !s.repl.idle() {
+			rt.Fatalf("the manager has work after the plan, want it idle\n%v", after)
 		}
 	})
 }

@@ -43,8 +43,12 @@ func TestFloodOfSettingsEnds(t *testing.T) {
 			accepted++
 		}
 		req.User = "another"
-		if err := budgets.Charge(req, now, fullDisk); err != nil || accepted != want {
-			t.Errorf("%d changes are accepted, want %d; another user gets %v", accepted, want, err)
+		err := budgets.Charge(req, now, fullDisk)
+		if err != nil {
+			t.Errorf("the change of another user: %v", err)
+		}
+		if accepted != want {
+			t.Errorf("accepted changes: got %v, want %v", accepted, want)
 		}
 	}
 }
@@ -88,8 +92,10 @@ func TestChangesHaveTheirDateAfterARestart(t *testing.T) {
 		return &ompb.Response{}, nil
 	}
 	req := ompb.New(&ompb.ReleaseLocks{Ref: ref, AccessKey: "stolen", SinceNs: began.UnixNano()})
-	if _, err := s.ReleaseLocks(t.Context(), req); err != nil || !released {
-		t.Errorf("a lock of the last minute is not released: %v", err)
+	if _, err := s.ReleaseLocks(t.Context(), req); err != nil {
+		t.Error(err)
+	} else if !released {
+		t.Error("a lock of the last minute is not released")
 	}
 }
 
@@ -104,8 +110,11 @@ func TestReleaseIsAudited(t *testing.T) {
 		s.MayRelease, s.Log = may, zerolog.New(&log).Level(zerolog.ErrorLevel)
 		_, err := s.ReleaseLocks(t.Context(), req)
 		for _, want := range append(texts, `"log":"audit"`, `"user":"kim"`, `"photos"`, `"locked_by_key":"stolen"`) {
-			if err == nil || !strings.Contains(log.String(), want) {
-				t.Errorf("the log lacks %s: %s (%v)", want, &log, err)
+			if err == nil {
+				t.Error("ReleaseLocks: got no error, want one")
+			}
+			if got := log.String(); !strings.Contains(got, want) {
+				t.Errorf("log: got %q, want it to contain %q", got, want)
 			}
 		}
 	}

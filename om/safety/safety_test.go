@@ -203,8 +203,10 @@ func TestLastGatewayThatCanUseAKeyIsNeeded(t *testing.T) {
 	gateways, _ := g.asServers(time.Time{})
 	c.AddGateways(gateways)
 	for name, want := range map[string]bool{"a:1": false, "b:1": true} {
-		if answer, err := c.MayStop([]string{name}); err != nil || answer.Ok != want {
-			t.Errorf("%s: %v, %v", name, answer, err)
+		if answer, err := c.MayStop([]string{name}); err != nil {
+			t.Errorf("%v: %v", name, err)
+		} else if answer.Ok != want {
+			t.Errorf("%v: may stop: got %v, want %v: %v", name, answer.Ok, want, answer)
 		}
 	}
 }
@@ -224,8 +226,10 @@ func TestFullDatanodeRaisesTheNeedOfWrites(t *testing.T) {
 	c.Services = []Service{{Group: Group{GoodCopies([]string{"dn0", "dn1", "dn2"}), 2, 3},
 		Full: []Copy{{Server: "dn3"}}, Outage: "Uploads would fail."}}
 	for names, want := range map[string]bool{"dn0": false, "dn3": true, "dn0 dn3": true, "dn0 dn1": false} {
-		if answer, err := c.MayStop(strings.Fields(names)); err != nil || answer.Ok != want {
-			t.Errorf("%s: %v, %v", names, answer, err)
+		if answer, err := c.MayStop(strings.Fields(names)); err != nil {
+			t.Errorf("%v: %v", names, err)
+		} else if answer.Ok != want {
+			t.Errorf("%v: may stop: got %v, want %v: %v", names, answer.Ok, want, answer)
 		}
 	}
 }
@@ -257,8 +261,10 @@ func TestWritesAcrossMachinesNeedTwoWithRoom(t *testing.T) {
 	c.Services = []Service{{Group: Group{GoodCopies([]string{"dn0", "dn3", "dn1", "dn4"}), 2, 2},
 		AcrossMachines: true, Outage: "Uploads would fail."}}
 	for names, want := range map[string]bool{"dn0": true, "host0": false, "host2": true} {
-		if answer, err := c.MayStop(strings.Fields(names)); err != nil || answer.Ok != want {
-			t.Errorf("%s: %v, %v", names, answer, err)
+		if answer, err := c.MayStop(strings.Fields(names)); err != nil {
+			t.Errorf("%v: %v", names, err)
+		} else if answer.Ok != want {
+			t.Errorf("%v: may stop: got %v, want %v: %v", names, answer.Ok, want, answer)
 		}
 	}
 }

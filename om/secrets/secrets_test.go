@@ -14,8 +14,10 @@ func TestSeal(t *testing.T) {
 		t.Fatal(err)
 	}
 	sealed := s.Seal("alice", "secret")
-	if got, err := s.Open("alice", sealed); got != "secret" || err != nil {
-		t.Errorf("%q %v", got, err)
+	if got, err := s.Open("alice", sealed); err != nil {
+		t.Error(err)
+	} else if got != "secret" {
+		t.Errorf("opened secret: got %q, want %q", got, "secret")
 	}
 	if bytes.Equal(sealed, s.Seal("alice", "secret")) {
 		t.Error("two seals of a secret are equal")

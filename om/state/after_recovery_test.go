@@ -28,11 +28,15 @@ func TestResumeFromCopy(t *testing.T) {
 	if Recovery(tx) != first {
 		t.Errorf("recovery %d", Recovery(tx))
 	}
-	if c := Container(tx, fenced); c.Preserved || c.State != dnpb.ContainerState_CLOSED {
-		t.Errorf("the fenced container is %v", c)
+	if c := Container(tx, fenced); c.Preserved {
+		t.Error("the fenced container: preserved: got true, want false")
+	} else if c.State != dnpb.ContainerState_CLOSED {
+		t.Errorf("the fenced container: state: got %v, want %v", c.State, dnpb.ContainerState_CLOSED)
 	}
-	if c := Container(tx, open); !c.Preserved || c.State != dnpb.ContainerState_CLOSING {
-		t.Errorf("the open container is %v", c)
+	if c := Container(tx, open); !c.Preserved {
+		t.Error("the open container: preserved: got false, want true")
+	} else if c.State != dnpb.ContainerState_CLOSING {
+		t.Errorf("the open container: state: got %v, want %v", c.State, dnpb.ContainerState_CLOSING)
 	}
 	end()
 	if id := m.must(create).GetContainer().Id; id != first {

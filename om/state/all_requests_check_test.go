@@ -142,8 +142,12 @@ func (t *trial) acceptUndo(want *expectedBucket, before, got *bucketView) {
 				continue
 			}
 			isSource := func(source *ompb.KeyInfo) bool { return source != nil && beginsWith(source, v.KeyInfo) }
-			if v.Size != sizeOfBlocks(v.Blocks) || (!v.DeleteMarker && !slices.ContainsFunc(sources, isSource)) {
-				t.Fatalf("the undo has given %s the version %v, which it does not name", want.name, v.KeyInfo)
+			if size := sizeOfBlocks(v.Blocks); v.Size != size {
+				t.Fatalf("the undo has given %v the version %v of %v bytes, want the %v of its blocks",
+					want.name, v.KeyInfo, v.Size, size)
+			}
+			if !v.DeleteMarker && !slices.ContainsFunc(sources, isSource) {
+				t.Fatalf("the undo has given %v the version %v, which it does not name", want.name, v.KeyInfo)
 			}
 			v.restored = true
 			want.versions[key] = append(want.versions[key], v)
@@ -166,8 +170,12 @@ func (t *trial) restoredVersion(b *bucketView, step *ompb.KeyToRestore) *ompb.Ke
 	}
 	from := b
 	if step.DeletedId != 0 {
-		if from = t.seen.withID(step.DeletedId); !from.isDeleted() || from.info.Owner != b.info.Owner {
-			t.Fatalf("an undo of %v has taken a version of %v", b.info, from.info)
+		from = t.seen.withID(step.DeletedId)
+		if !from.isDeleted() {
+			t.Fatalf("an undo of %v has taken a version of %v, want a deleted bucket", b.info, from.info)
+		}
+		if from.info.Owner != b.info.Owner {
+			t.Fatalf("an undo of %v has taken a version of %v, want a bucket of the same owner", b.info, from.info)
 		}
 	}
 	if v := b.currentObjects()[step.Key]; v != nil && step.RemovedIndex == 0 {
@@ -210,8 +218,11 @@ func (t *trial) checkStates(want *expectedBucket, before, got *bucketView) {
 			if v == nil && (wanted == nil || t.mayBePurged(want.purge, s, key)) {
 				continue
 			}
-			if v == nil || wanted == nil {
-				t.Fatalf("the state %s of %s shows\n%v, want\n%v", name, want.name, v, wanted)
+			if v == nil {
+				t.Fatalf("the state %v of %v shows nothing, want\n%v", name, want.name, wanted)
+			}
+			if wanted == nil {
+				t.Fatalf("the state %v of %v shows\n%v, want nothing", name, want.name, v)
 			}
 			if !sameContent(v, wanted) {
 				t.Fatalf("the state %s of %s has other content:\n%v, want\n%v", name, want.name, v, wanted)
@@ -239,15 +250,21 @@ func (t *trial) checkHistory(want *expectedBucket, before, got *bucketView) {
 	for _, p := range got.past {
 		past[p.removal], bytes = p.KeyInfo, bytes+p.Size
 	}
-	if h := got.info.History; h.Objects != uint64(len(past)) || h.Bytes != bytes {
-		t.Fatalf("%v has %d past versions with %d bytes", got.info, len(past), bytes)
+	h := got.info.History
+	if h.Objects != uint64(len(past)) {
+		t.Fatalf("%v: count of past versions: got %v, want %v", got.info, h.Objects, uint64(len(past)))
+	}
+	if h.Bytes != bytes {
+		t.Fatalf("%v: bytes of past versions: got %v, want %v", got.info, h.Bytes, bytes)
 	}
 	if want.erodes {
 		return
 	}
 	for _, p := range before.past {
-		if v := past[p.removal]; v == nil || (!p.DeleteMarker && !sameContent(v, p.KeyInfo)) {
-			t.Fatalf("the past version %v of bucket %d has become %v", p.KeyInfo, got.info.Id, v)
+		if v := past[p.removal]; v == nil {
+			t.Fatalf("the past version %v of bucket %v is lost", p.KeyInfo, got.info.Id)
+		} else if !p.DeleteMarker && !sameContent(v, p.KeyInfo) {
+			t.Fatalf("the past version %v of bucket %v has become %v", p.KeyInfo, got.info.Id, v)
 		}
 	}
 	if len(want.restores) == 0 && (before.info.Versioning == "" || before.info.History.WindowNs == 0) {
@@ -273,8 +290,11 @@ func (t *trial) checkUntouched(before, got *bucketView) {
 		a.Usage, b.Usage = nil, nil
 	}
 	samePast := func(a, b seenPast) bool { return a.removal == b.removal && proto.Equal(a.KeyInfo, b.KeyInfo) }
-	if !proto.Equal(a, b) || !slices.EqualFunc(before.past, got.past, samePast) {
-		t.Fatalf("no request has addressed\n%v with %d past versions, which has become\n%v with %d", a, len(before.past), b, len(got.past))
+	if !proto.Equal(a, b) {
+		t.Fatalf("no request has addressed\n%v, which has become\n%v", a, b)
+	}
+	if !slices.EqualFunc(before.past, got.past, samePast) {
+		t.Fatalf("no request has addressed %v, but its past versions are\n%v, want\n%v", a, got.past, before.past)
 	}
 	for key, versions := range before.versions {
 		for i, v := range versions {

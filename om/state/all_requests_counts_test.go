@@ -16,9 +16,13 @@ func (t *trial) checkQuota(want *expectedBucket, before, got *bucketView) {
 	if was == nil || is == nil || want.overruns || before.info.Fork != nil {
 		return
 	}
-	if (is.QuotaBytes > 0 && is.Bytes > max(is.QuotaBytes, was.Bytes)) ||
-		(is.QuotaObjects > 0 && is.Objects > max(is.QuotaObjects, was.Objects)) {
-		t.Fatalf("the usage of %s has grown from %v to %v", want.name, was, is)
+	if is.QuotaBytes > 0 && is.Bytes > max(is.QuotaBytes, was.Bytes) {
+		t.Fatalf("the usage of %v has grown from %v to %v bytes, above the quota of %v",
+			want.name, was.Bytes, is.Bytes, is.QuotaBytes)
+	}
+	if is.QuotaObjects > 0 && is.Objects > max(is.QuotaObjects, was.Objects) {
+		t.Fatalf("the usage of %v has grown from %v to %v objects, above the quota of %v",
+			want.name, was.Objects, is.Objects, is.QuotaObjects)
 	}
 }
 

@@ -176,8 +176,12 @@ func (t *trial) expectOfHistory(req *ompb.Request, resp *ompb.Response) {
 // takeSnapshot removes a snapshot, which must not be locked.
 func (t *trial) takeSnapshot(req *ompb.Request, b *expectedBucket, name string) *stateView {
 	s := b.states[name]
-	if s == nil || s.snapshot.LockedUntilNs > earliestTime(req) {
-		t.Fatalf("the snapshot %s of %s was missing or locked: %v", name, b.name, s)
+	if s == nil {
+		t.Fatalf("the snapshot %v of %v was missing", name, b.name)
+	}
+	if earliest := earliestTime(req); s.snapshot.LockedUntilNs > earliest {
+		t.Fatalf("the snapshot %v of %v was locked until %v, want at most %v",
+			name, b.name, s.snapshot.LockedUntilNs, earliest)
 	}
 	delete(b.states, name)
 	return s

@@ -53,8 +53,12 @@ func (t *trial) expectRemoval(req *ompb.Request, b *expectedBucket, key, id stri
 	if i < 0 {
 		return
 	}
-	if v := b.versions[key][i]; v.LegalHold || isRetained(v.KeyInfo, req, bypass) {
-		t.Fatalf("a locked version of %s was removed or replaced: %v", b.name, v.KeyInfo)
+	v := b.versions[key][i]
+	if v.LegalHold {
+		t.Fatalf("a version of %v under legal hold was removed or replaced: %v", b.name, v.KeyInfo)
+	}
+	if isRetained(v.KeyInfo, req, bypass) {
+		t.Fatalf("a version of %v under retention was removed or replaced: %v", b.name, v.KeyInfo)
 	}
 	b.versions[key] = slices.Delete(b.versions[key], i, i+1)
 }
@@ -119,8 +123,11 @@ func (t *trial) expectCopy(req *ompb.Request, r *ompb.CopyKey) func(*ompb.Respon
 func (t *trial) expectRename(req *ompb.Request, r *ompb.RenameKey) func(*ompb.Response) {
 	source, replaced := t.lookUp(r.Ref.Bucket, r.Key, "", nil), t.lookUp(r.Ref.Bucket, r.To, "", nil)
 	return func(resp *ompb.Response) {
-		if source == nil || (r.Key != r.To && replaced != nil && !r.Replace) {
-			t.Fatalf("om has renamed %v over %v", source, replaced)
+		if source == nil {
+			t.Fatalf("om has renamed %q, which does not exist", r.Key)
+		}
+		if r.Key != r.To && replaced != nil && !r.Replace {
+			t.Fatalf("om has renamed %v over %v, want a refusal without Replace", source, replaced)
 		}
 		if r.Key == r.To {
 			return
@@ -195,8 +202,11 @@ func (t *trial) expectInPlace(r versionRequest, change func(*ompb.KeyInfo)) func
 func (t *trial) changedVersion(bucket *ompb.BucketRef, key, id string) *ompb.KeyInfo {
 	versions := t.address(bucket).versions[key]
 	i := indexOfVersion(versions, id)
-	if i < 0 || versions[i].DeleteMarker {
-		t.Fatalf("om has changed the object %q of %s/%q, which does not exist", id, bucket.Bucket, key)
+	if i < 0 {
+		t.Fatalf("om has changed the object %q of %v/%q, which does not exist", id, bucket.Bucket, key)
+	}
+	if versions[i].DeleteMarker {
+		t.Fatalf("om has changed the object %q of %v/%q, which is a delete marker", id, bucket.Bucket, key)
 	}
 	changed := *versions[i]
 	changed.KeyInfo, versions[i] = proto.CloneOf(changed.KeyInfo), &changed
@@ -209,8 +219,13 @@ func (t *trial) expectLock(req *ompb.Request, r *ompb.SetKeyLock, v *ompb.KeyInf
 		v.LegalHold = r.GetLegalHold()
 		return
 	}
-	if isRetained(v, req, r.BypassGovernance) && (to.Mode != v.Retention.Mode || to.UntilNs < v.Retention.UntilNs) {
-		t.Fatalf("the retention of %v was weakened to %v", v, to)
+	if isRetained(v, req, r.BypassGovernance) {
+		if to.Mode != v.Retention.Mode {
+			t.Fatalf("the retention of %v was changed to the mode %v, want %v", v, to.Mode, v.Retention.Mode)
+		}
+		if to.UntilNs < v.Retention.UntilNs {
+			t.Fatalf("the retention of %v was shortened to %d, want at least %d", v, to.UntilNs, v.Retention.UntilNs)
+		}
 	}
 	v.Retention = to
 }

@@ -200,8 +200,14 @@ func (t *trial) observeVersions(bucket string) map[string][]*seenVersion {
 	}
 	for _, key := range trialKeys() {
 		got := t.read(&ompb.GetKey{Ref: r.Ref, Key: key}).GetKey().GetKey()
-		if all := versions[key]; (got == nil) != (len(all) == 0) || (got != nil && got.VersionId != all[0].VersionId) {
-			t.Fatalf("%s/%q is %v, which is not the first of its %d listed versions", bucket, key, got, len(all))
+		all := versions[key]
+		if (got == nil) != (len(all) == 0) {
+			t.Fatalf("%v/%q: got %v with %v listed versions, want an object exactly if versions are listed",
+				bucket, key, got, len(all))
+		}
+		if got != nil && got.VersionId != all[0].VersionId {
+			t.Fatalf("%v/%q: got the version %q, want the first listed one, %q",
+				bucket, key, got.VersionId, all[0].VersionId)
 		}
 	}
 	return versions

@@ -66,11 +66,19 @@ func TestAppend(t *testing.T) {
 	}
 	wantEqual(t, "metadata", got.Meta.Metadata["colour"], "red")
 	wantEqual(t, "tag", got.Meta.Tags["a"], "b")
-	if events := m.events("t"); events[len(events)-1].Event != notification.CreatedPut || events[len(events)-1].Size != 7 {
-		t.Errorf("%v", names(events))
+	events := m.events("t")
+	if events[len(events)-1].Event != notification.CreatedPut {
+		t.Errorf("last event: got %v, want %v", events[len(events)-1].Event, notification.CreatedPut)
 	}
-	if c := m.must(get("bkt", "copy")).GetKey().Key; c.Size != 3 || len(c.Blocks) != 1 {
-		t.Errorf("the copy: %v", c)
+	if events[len(events)-1].Size != 7 {
+		t.Errorf("size in the last event: got %v, want 7", events[len(events)-1].Size)
+	}
+	c := m.must(get("bkt", "copy")).GetKey().Key
+	if c.Size != 3 {
+		t.Errorf("size of the copy: got %v, want 3", c.Size)
+	}
+	if len(c.Blocks) != 1 {
+		t.Errorf("blocks of the copy: got %v, want 1", len(c.Blocks))
 	}
 	m.must(remove("bkt", "k"))
 	wantEqual(t, "deleted blocks", len(m.deleted()), 1)
@@ -167,8 +175,10 @@ func TestAppendToAnUpload(t *testing.T) {
 	whole.GetCommitKey().Checksums = []*ompb.Checksum{{Algorithm: "SHA256", Type: partsums.FullObject, Value: "x"}}
 	m.must(whole)
 	m.must(appendAt("bkt", "sha", 1, block(6, 1)))
-	if k := m.must(get("bkt", "sha")).GetKey().Key; len(k.Checksums) != 0 || len(k.Parts[0].Checksums) != 1 {
-		t.Errorf("%v", k)
+	if k := m.must(get("bkt", "sha")).GetKey().Key; len(k.Checksums) != 0 {
+		t.Errorf("checksums of the object: got %v, want 0", len(k.Checksums))
+	} else if len(k.Parts[0].Checksums) != 1 {
+		t.Errorf("checksums of the first part: got %v, want 1", len(k.Parts[0].Checksums))
 	}
 }
 
@@ -197,7 +207,9 @@ func TestAppendManyTimes(t *testing.T) {
 	req, tx := appendAt("bkt", "k", 300, block(301, 1)), m.db.Update()
 	defer tx.Discard()
 	m.stamp(req)
-	if resp := Apply(tx, m.index+1, req); resp.Error != nil || tx.Size() > 16<<10 {
-		t.Errorf("one append writes %d bytes: %v", tx.Size(), resp)
+	if resp := Apply(tx, m.index+1, req); resp.Error != nil {
+		t.Errorf("error of the append: got %v, want none", resp.Error)
+	} else if got := tx.Size(); got > 16<<10 {
+		t.Errorf("bytes that one append writes: got %v, want at most %v", got, 16<<10)
 	}
 }

@@ -69,7 +69,7 @@ func TestEventsInOneEntryAreBounded(t *testing.T) {
 		m.must(notify(t, "bkt", rules...))
 		most := MaxBlockUpdates / eventCost / maxNotifications
 		if n := len(keys) - refused(t, m.must(remove("bkt", keys...))); n < most || n > most+1 {
-			t.Errorf("versioning %q: %d keys were deleted in one entry", versioning, n)
+			t.Errorf("versioning %q: %v keys were deleted in one entry, want %v or %v", versioning, n, most, most+1)
 		}
 	}
 }

@@ -41,8 +41,10 @@ func TestDocuments(t *testing.T) {
 	wantEqual(t, "content", string(policy.Content), "one")
 	wantEqual(t, "index", policy.Index, first)
 	wantEqual(t, "kind", policy.Kind, "policy")
-	if b := m.must(putDocument("bkt", "policy", "two")).GetBucket(); b.Documents["policy"] != m.index || b.Documents["cors"] != first+1 {
-		t.Errorf("%v", b.Documents)
+	if b := m.must(putDocument("bkt", "policy", "two")).GetBucket(); b.Documents["policy"] != m.index {
+		t.Errorf("index of the policy: got %v, want %v", b.Documents["policy"], m.index)
+	} else if b.Documents["cors"] != first+1 {
+		t.Errorf("index of the CORS document: got %v, want %v", b.Documents["cors"], first+1)
 	}
 	m.must(putDocument("bkt", "policy", ""))
 	if b := m.bucket("bkt"); len(b.Documents) != 1 {
@@ -99,12 +101,17 @@ func TestSetBucket(t *testing.T) {
 		before := m.bucket("bkt")
 		m.wants(setBucket("bkt", tt.change), tt.want)
 		after := m.bucket("bkt")
-		if tt.is != nil && !tt.is(after) || tt.is == nil && after.ModifiedNs != before.ModifiedNs {
-			t.Errorf("%s: %v, before %v", tt.name, after, before)
+		if tt.is != nil && !tt.is(after) {
+			t.Errorf("%v: got %v, want the change applied to %v", tt.name, after, before)
+		}
+		if tt.is == nil && after.ModifiedNs != before.ModifiedNs {
+			t.Errorf("%v: modification time: got %v, want %v", tt.name, after.ModifiedNs, before.ModifiedNs)
 		}
 	}
-	if k := m.must(commit("bkt", "k", nil)).GetKey(); k.Bucket.Acl != nil || k.Bucket.Versioning != enabled {
-		t.Errorf("a PUT is answered with %v", k.Bucket)
+	if k := m.must(commit("bkt", "k", nil)).GetKey(); k.Bucket.Acl != nil {
+		t.Errorf("the bucket in the answer to a PUT: ACL: got %v, want none", k.Bucket.Acl)
+	} else if k.Bucket.Versioning != enabled {
+		t.Errorf("the bucket in the answer to a PUT: versioning: got %v, want %v", k.Bucket.Versioning, enabled)
 	}
 	if k := m.must(get("bkt", "k")).GetKey(); k.Bucket.Acl == nil {
 		t.Errorf("a GET is answered with %v", k.Bucket)
@@ -117,8 +124,10 @@ func TestKeyACL(t *testing.T) {
 	req := commit("bkt", "k", nil)
 	req.GetCommitKey().Acl = acl
 	m.must(req)
-	if k := m.must(get("bkt", "k")).GetKey().Key; len(k.Acl.GetGrants()) != 1 || k.Acl.Owner != "bob" {
-		t.Errorf("%v", k)
+	if k := m.must(get("bkt", "k")).GetKey().Key; len(k.Acl.GetGrants()) != 1 {
+		t.Errorf("grants: got %v, want 1", len(k.Acl.GetGrants()))
+	} else if k.Acl.Owner != "bob" {
+		t.Errorf("owner: got %q, want %q", k.Acl.Owner, "bob")
 	}
 	m.must(setVersions("bkt", enabled))
 	m.must(commit("bkt", "k", nil))

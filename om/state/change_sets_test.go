@@ -240,7 +240,7 @@ func TestBurstAmongSeveralChangesEachSecond(t *testing.T) {
 		all, _ := a.changeSets("")
 		burst := all[len(all)-1]
 		if early := time.Duration(began - burst.FirstNs); early < 0 || early > time.Second {
-			t.Errorf("the burst is listed %v before its beginning", early)
+			t.Errorf("the burst is listed %v before its beginning, want 0s to 1s", early)
 		}
 		if !overwrites {
 			a.undo(undoOf(burst))
@@ -267,8 +267,10 @@ func TestWritesDuringABurstOfDeletions(t *testing.T) {
 	a.after(2*time.Second, commit("bkt", "manifest", nil, block(a.index, a.index)))
 	manifest := a.listAt("bkt", "", nil, 0)[0]
 	a.undoLatestChangeSet()
-	if got := a.listAt("bkt", "", nil, 0); len(got) != len(a.segments)+1 || !slices.Contains(got, manifest) {
-		t.Errorf("got %q, want %d segments and %s", got, len(a.segments), manifest)
+	if got := a.listAt("bkt", "", nil, 0); len(got) != len(a.segments)+1 {
+		t.Errorf("got the keys %q, want %v segments and the manifest", got, len(a.segments))
+	} else if !slices.Contains(got, manifest) {
+		t.Errorf("listing: got %q, want it to contain %q", got, manifest)
 	}
 }
 
@@ -405,8 +407,10 @@ func TestQuickOverwritesAndDeletionsAreOneLine(t *testing.T) {
 	}
 	a.after(2*time.Second, remove("bkt", a.segments[20:40]...))
 	a.write(a.segments[40])
-	if all, described := a.changeSets(""); len(all) != 1 || all[0].Objects() != 41 {
-		t.Errorf("%q", described)
+	if all, described := a.changeSets(""); len(all) != 1 {
+		t.Errorf("got the change sets %q, want one", described)
+	} else if got := all[0].Objects(); got != 41 {
+		t.Errorf("objects in the change set: got %v, want 41", got)
 	}
 }
 

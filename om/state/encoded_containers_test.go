@@ -61,7 +61,10 @@ func TestShardsReplaceReplicas(t *testing.T) {
 
 	m.must(set(first, shards, "n4", "n1", "n2"))
 	back := m.must(set(nil, []string{"n4", "n1", "n2"}, "n1", "n2")).GetContainer()
-	if back.Encoding != nil || len(back.Nodes) != 2 {
-		t.Errorf("%v after it got replicas again", back)
+	if back.Encoding != nil {
+		t.Errorf("after the container got replicas again: encoding: got %v, want none", back.Encoding)
+	}
+	if len(back.Nodes) != 2 {
+		t.Errorf("after the container got replicas again: datanodes: got %v, want 2", len(back.Nodes))
 	}
 }

@@ -66,8 +66,12 @@ func TestEncryptedKey(t *testing.T) {
 	for _, resp := range []*ompb.Response{
 		m.must(commitSealed("k", e, 1500, block(1, 1532))), m.must(get("bkt", "k")),
 	} {
-		if k := resp.GetKey().GetKey(); k.Size != 1500 || !proto.Equal(k.Encryption, e) {
-			t.Errorf("%v", k)
+		k := resp.GetKey().GetKey()
+		if k.Size != 1500 {
+			t.Errorf("size: got %v, want 1500", k.Size)
+		}
+		if !proto.Equal(k.Encryption, e) {
+			t.Errorf("encryption: got %v, want %v", k.Encryption, e)
 		}
 	}
 	m.must(commitSealed("empty", e, 0))
@@ -81,8 +85,10 @@ func TestEncryptedCopy(t *testing.T) {
 	m.must(commit("bkt", "plain", nil, block(2, 1016)))
 
 	m.must(copyOf("bkt", "k", "bkt", "same"))
-	if k := m.must(get("bkt", "same")).GetKey().GetKey(); k.Size != 1000 || !proto.Equal(k.Encryption, e) {
-		t.Errorf("copied: %v", k)
+	if k := m.must(get("bkt", "same")).GetKey().GetKey(); k.Size != 1000 {
+		t.Errorf("copied: size: got %v, want 1000", k.Size)
+	} else if !proto.Equal(k.Encryption, e) {
+		t.Errorf("copied: encryption: got %v, want %v", k.Encryption, e)
 	}
 	rewrap := func(from string, e *ompb.Encryption, generation uint64) *ompb.Request {
 		req := copyOf("bkt", from, "bkt", "other")
@@ -98,8 +104,10 @@ func TestEncryptedCopy(t *testing.T) {
 	m.wants(rewrap("k", sealedBy("SSE-S3", "other salt"), generation), ozerr.InvalidRequest)
 	m.wants(rewrap("plain", anew, generation+1), ozerr.InvalidRequest)
 	m.must(rewrap("k", anew, generation))
-	if k := m.must(get("bkt", "other")).GetKey().GetKey(); k.Size != 1000 || !proto.Equal(k.Encryption, anew) {
-		t.Errorf("wrapped anew: %v", k)
+	if k := m.must(get("bkt", "other")).GetKey().GetKey(); k.Size != 1000 {
+		t.Errorf("wrapped anew: size: got %v, want 1000", k.Size)
+	} else if !proto.Equal(k.Encryption, anew) {
+		t.Errorf("wrapped anew: encryption: got %v, want %v", k.Encryption, anew)
 	}
 }
 
@@ -129,8 +137,11 @@ func TestEncryptedUpload(t *testing.T) {
 	m.wants(sealed(up.UploadId, 3, big, "s3", block(1, stored)), ozerr.InvalidRequest) // another part's
 
 	listed := m.must(&ompb.Request{Op: &ompb.Request_ListParts{ListParts: &ompb.ListParts{Ref: ref("bkt"), Key: "k", UploadId: up.UploadId}}}).GetParts()
-	if !proto.Equal(listed.GetUpload().GetEncryption(), e) || len(listed.GetParts()) != 2 {
-		t.Errorf("listed: %v", listed)
+	if !proto.Equal(listed.GetUpload().GetEncryption(), e) {
+		t.Errorf("encryption of the listed upload: got %v, want %v", listed.GetUpload().GetEncryption(), e)
+	}
+	if len(listed.GetParts()) != 2 {
+		t.Errorf("listed parts: got %v, want 2", len(listed.GetParts()))
 	}
 	m.must(complete("bkt", "k", up.UploadId, &ompb.Part{Number: 1, Etag: md5Hex("part")}, &ompb.Part{Number: 2, Etag: md5Hex("part")}))
 	k := m.must(get("bkt", "k")).GetKey().GetKey()

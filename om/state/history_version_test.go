@@ -212,8 +212,11 @@ func (h *history) deletion(b *mbucket, d *ompb.KeyToDelete, now int64) (*ompb.De
 }
 
 func (h *history) setMarkerID(marker *mversion, id string) {
-	if (marker.id == "") != (id == nullVersion) || id == "" {
-		h.Fatalf("marker %q", id)
+	if (marker.id == "") != (id == nullVersion) {
+		h.Fatalf("got the marker %q, want the null version: %v", id, marker.id == "")
+	}
+	if id == "" {
+		h.Fatal("id of the marker: got none, want one")
 	}
 	if marker.id != "" {
 		marker.id = id
@@ -232,7 +235,7 @@ func (h *history) copyKey() {
 		return
 	}
 	if source := resp.GetKey().SourceVersionId; h.truth.buckets[from].find(k, source) != src && (source != "" || h.truth.buckets[from].versioning != "") {
-		h.Fatalf("source version %q", source)
+		h.Fatalf("the source version %q does not name the version that was copied, %v", source, src)
 	}
 	b := h.truth.buckets[to]
 	h.placed(b, l, b.retain(&mversion{etag: src.etag, blocks: src.blocks, parts: src.parts, tag: src.tag}, now), resp)

@@ -57,18 +57,26 @@ func TestIAMDocuments(t *testing.T) {
 	if secret := all.Documents[1].Keys[0].SealedSecret; secret != nil {
 		t.Errorf("the list reveals the secret %q", secret)
 	}
-	if same := m.iam(v1); iamNames(same) != "" || same.Complete {
-		t.Errorf("without a change: %v", same)
+	same := m.iam(v1)
+	if got := iamNames(same); got != "" {
+		t.Errorf("without a change: documents: got %q, want none", got)
+	}
+	if same.Complete {
+		t.Error("without a change: complete: got true, want false")
 	}
 
 	// A key keeps its secret, also when its user is renamed; an inactive one has none.
 	v2 := m.must(changeIAM(v1, &ompb.IAMDocument{Name: "user/alice"}, iamUser("carol", &ompb.AccessKey{Id: "AKIA1"}))).GetIam().Version
-	if k := m.accessKey("AKIA1"); k.User != "carol" || string(k.Sealed) != "sealed" {
-		t.Errorf("after the rename the key is %v", k)
+	if k := m.accessKey("AKIA1"); k.User != "carol" {
+		t.Errorf("after the rename: user of the key: got %q, want %q", k.User, "carol")
+	} else if string(k.Sealed) != "sealed" {
+		t.Errorf("after the rename: secret of the key: got %q, want %q", string(k.Sealed), "sealed")
 	}
 	m.wants(findUser(&ompb.FindUser{Name: "alice"}), ozerr.UserNotFound)
-	if got := m.iam(v1); iamNames(got) != "user/carol -user/alice" || got.Complete {
-		t.Errorf("changes: %v", got)
+	if got := m.iam(v1); iamNames(got) != "user/carol -user/alice" {
+		t.Errorf("changes: got the documents %q, want user/carol -user/alice", iamNames(got))
+	} else if got.Complete {
+		t.Error("changes: complete: got true, want false")
 	}
 	v3 := m.must(changeIAM(v2, iamUser("carol", &ompb.AccessKey{Id: "AKIA1", Inactive: true}))).GetIam().Version
 	if k := m.accessKey("AKIA1"); k.Sealed != nil {
@@ -84,8 +92,10 @@ func TestIAMDocuments(t *testing.T) {
 
 	// Deleting the user with the command deletes the document and the keys.
 	m.must(deleteUser("carol"))
-	if got := m.iam(v3); iamNames(got) != "-user/carol" || m.accessKey("AKIA1").User != "" {
-		t.Errorf("after the deletion: %v", got)
+	if got := m.iam(v3); iamNames(got) != "-user/carol" {
+		t.Errorf("after the deletion: got the documents %q, want -user/carol", iamNames(got))
+	} else if actual := m.accessKey("AKIA1").User; actual != "" {
+		t.Errorf("after the deletion: user of the key: got %q, want none", actual)
 	}
 	for _, bad := range []*ompb.IAMDocument{
 		{Name: "user", Content: []byte("{}")}, {Name: "user/a b", Content: []byte("{}")}, {Name: "role/\x00", Content: []byte("{}")},
@@ -105,8 +115,10 @@ func TestIAMDeletionsAreForgotten(t *testing.T) {
 		version = m.must(changeIAM(version, &ompb.IAMDocument{Name: name, Content: []byte("{}")})).GetIam().Version
 		version = m.must(changeIAM(version, &ompb.IAMDocument{Name: name})).GetIam().Version
 	}
-	if got := m.iam(first); !got.Complete || iamNames(got) != "user/alice" {
-		t.Errorf("changes since the first: %v", got)
+	if got := m.iam(first); !got.Complete {
+		t.Error("changes since the first: complete: got false, want true")
+	} else if actual := iamNames(got); actual != "user/alice" {
+		t.Errorf("changes since the first: documents: got %q, want %q", actual, "user/alice")
 	}
 	if got := m.iam(first + 1); !got.Complete {
 		t.Errorf("since before the forgotten deletion: %v", got)

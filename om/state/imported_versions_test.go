@@ -116,8 +116,10 @@ func TestLateReplica(t *testing.T) {
 	m.must(commit("bkt", "k", nil, block(1, 1)))
 	old := copied{strings.Repeat("a", 35) + "-", 5, false, 2}
 	m.must(old.request())
-	if k := m.must(get("bkt", "k")).GetKey().Key; k.Imported || k.Blocks[0].Id.Local != 1 {
-		t.Errorf("the current version is %v", k)
+	if k := m.must(get("bkt", "k")).GetKey().Key; k.Imported {
+		t.Error("the current version: imported: got true, want false")
+	} else if k.Blocks[0].Id.Local != 1 {
+		t.Errorf("the current version: first block: got %v, want 1", k.Blocks[0].Id.Local)
 	}
 	gone := copied{strings.Repeat("b", 35) + "-", 6, true, 0}
 	m.must(gone.request())

@@ -149,8 +149,11 @@ func TestLookupNeedsLittleMemory(t *testing.T) {
 	if used := after.TotalAlloc - before.TotalAlloc; used > 256<<10 {
 		t.Errorf("the search for the last block and the last part has allocated %d bytes", used)
 	}
-	if blocks.GetBlockPage().Blocks[0].Id.Local != 50_000 || parts.GetPartPage().Parts[0].Number != MaxPartNumber {
-		t.Errorf("found %v and %v", blocks, parts)
+	if blocks.GetBlockPage().Blocks[0].Id.Local != 50_000 {
+		t.Errorf("last block: got %v, want 50_000", blocks.GetBlockPage().Blocks[0].Id.Local)
+	}
+	if parts.GetPartPage().Parts[0].Number != MaxPartNumber {
+		t.Errorf("last part: got %v, want %v", parts.GetPartPage().Parts[0].Number, MaxPartNumber)
 	}
 }
 

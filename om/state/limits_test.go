@@ -55,8 +55,13 @@ func TestNoAnswerIsTooLargeToKeep(t *testing.T) {
 			t.Errorf("request %d, %T, was accepted", i, req.Op)
 		}
 		again := m.do(req)
-		if again.GetError().GetCode() != resp.GetError().GetCode() || again.GetError().GetMessage() != resp.GetError().GetMessage() {
-			t.Errorf("request %d, %T: %.100v, repeated %.100v", i, req.Op, resp.Error, again.Error)
+		if again.GetError().GetCode() != resp.GetError().GetCode() {
+			t.Errorf("request %v, %T, repeated: code: got %q, want %q",
+				i, req.Op, again.GetError().GetCode(), resp.GetError().GetCode())
+		}
+		if again.GetError().GetMessage() != resp.GetError().GetMessage() {
+			t.Errorf("request %v, %T, repeated: got the message %.100q, want %.100q",
+				i, req.Op, again.GetError().GetMessage(), resp.GetError().GetMessage())
 		}
 	}
 	classy := commit("bkt", "k", nil)

@@ -68,8 +68,11 @@ func TestListKeysLikeNaive(t *testing.T) {
 			for {
 				got := m.must(&ompb.Request{Op: &ompb.Request_ListKeys{ListKeys: r}}).GetKeys()
 				want, more := naiveList(keys, r)
-				if !slices.Equal(merged(got), want) || got.Truncated != more {
-					rt.Fatalf("%v: %q %v, want %q %v", r, merged(got), got.Truncated, want, more)
+				if actual := merged(got); !slices.Equal(actual, want) {
+					rt.Fatalf("%v: listing: got %q, want %q", r, actual, want)
+				}
+				if got.Truncated != more {
+					rt.Fatalf("%v: truncated: got %v, want %v", r, got.Truncated, more)
 				}
 				if !more {
 					break

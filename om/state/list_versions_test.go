@@ -94,15 +94,20 @@ func TestListVersionsLikeNaive(t *testing.T) {
 				slices.Sort(sorted)
 				names = append(names, got.CommonPrefixes...)
 				slices.Sort(names)
-				if !slices.Equal(names, sorted) || got.Truncated != more {
-					rt.Fatalf("%v: %q %v, want %q %v", r, names, got.Truncated, want, more)
+				if !slices.Equal(names, sorted) {
+					rt.Fatalf("%v: listing: got %q, want %q", r, names, sorted)
+				}
+				if got.Truncated != more {
+					rt.Fatalf("%v: truncated: got %v, want %v", r, got.Truncated, more)
 				}
 				if !more {
 					break
 				}
 				last := want[len(want)-1]
-				if next := got.NextKey; got.NextVersion != "" && next+"|"+got.NextVersion != last || got.NextVersion == "" && next != last {
-					rt.Fatalf("next %q %q after %q", got.NextKey, got.NextVersion, want)
+				if next := got.NextKey; got.NextVersion != "" && next+"|"+got.NextVersion != last {
+					rt.Fatalf("next key and version: got %q, want %q", next+"|"+got.NextVersion, last)
+				} else if got.NextVersion == "" && next != last {
+					rt.Fatalf("next key: got %q, want %q", next, last)
 				}
 				r.AfterKey, r.AfterVersion = got.NextKey, got.NextVersion
 			}

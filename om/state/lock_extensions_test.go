@@ -26,8 +26,12 @@ func TestRetentionCanBeExtendedAllDay(t *testing.T) {
 	defer end()
 	c := &call{tx: tx}
 	changes := c.current(c.bucketRow("vol", "locked"), "k").LockChanges
-	if age := time.Duration(m.now - changes[0].By.TimeNs); age < Guarded || len(changes) > 50 {
-		t.Errorf("the oldest of %d changes is from %v ago", len(changes), age)
+	age := time.Duration(m.now - changes[0].By.TimeNs)
+	if age < Guarded {
+		t.Errorf("age of the oldest change: got %v, want at least %v", age, Guarded)
+	}
+	if len(changes) > 50 {
+		t.Errorf("lock changes: got %v, want at most 50", len(changes))
 	}
 	for i, change := range changes[1:] {
 		if gap := time.Duration(change.By.TimeNs - changes[i].By.TimeNs); gap > time.Hour {

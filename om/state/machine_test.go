@@ -231,8 +231,11 @@ func (m *machine) deleted() map[uint64]bool {
 	last := table.PositionKey(0, 0)
 	for _, d := range table.Deleted.Scan(tx, nil, nil) {
 		key := table.PositionKey(d.Index, d.Ordinal)
-		if string(key) < string(last) || out[d.Id.Local] {
-			m.t.Fatalf("deleted rows out of order or twice: %v", d)
+		if string(key) < string(last) {
+			m.t.Fatalf("the deleted row %v is out of order: got the key %x, want at least %x", d, key, last)
+		}
+		if out[d.Id.Local] {
+			m.t.Fatalf("the deleted row %v repeats a block, want each block once", d)
 		}
 		last, out[d.Id.Local] = key, true
 	}

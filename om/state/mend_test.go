@@ -116,8 +116,10 @@ func TestCheckNoticesEachLostRow(t *testing.T) {
 		}
 		seen += key[:1]
 		found, mend := m.findings(map[string][]byte{key: nil})
-		if !slices.ContainsFunc(found, isSum) || proto.Size(mend) > 0 {
-			t.Errorf("without row %q: %v, mended by %v", key, found, mend)
+		if !slices.ContainsFunc(found, isSum) {
+			t.Errorf("without row %q: got the findings %v, want one about the sum", key, found)
+		} else if proto.Size(mend) > 0 {
+			t.Errorf("without row %q: got the mend %v, want an empty one", key, mend)
 		}
 		if strings.Contains(crossChecked, key[:1]) && len(found) < 2 {
 			t.Errorf("only the sum shows the loss of row %q", key)
@@ -210,8 +212,12 @@ func TestCheckNamesDamageAndMendsIt(t *testing.T) {
 				t.Errorf("no finding of the kind %s names %s: %v", c.kind, c.names, found)
 			}
 			m.must(ompb.New(mend))
-			if after := m.hash(); (c.mended && after != sound) || (!c.mended && after != damaged) {
-				t.Errorf("the rows are not as expected after %v", mend)
+			after := m.hash()
+			if c.mended && after != sound {
+				t.Errorf("after %v: got the hash %x, want %x of the sound rows", mend, after, sound)
+			}
+			if !c.mended && after != damaged {
+				t.Errorf("after %v: got the hash %x, want %x of the damaged rows", mend, after, damaged)
 			}
 		})
 	}
@@ -225,7 +231,9 @@ func TestLateMendAddsNoReference(t *testing.T) {
 	m.damage(deleteFirst(table.Parts.Raw, nil))
 	before := m.hash()
 	m.must(ompb.New(mend))
-	if len(mend.Blocks) != 1 || m.hash() != before {
-		t.Errorf("%v has changed rows", mend)
+	if len(mend.Blocks) != 1 {
+		t.Errorf("blocks to mend: got %v, want 1", len(mend.Blocks))
+	} else if got := m.hash(); got != before {
+		t.Errorf("hash of the rows after %v: got %x, want %x", mend, got, before)
 	}
 }

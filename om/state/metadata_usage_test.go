@@ -62,7 +62,7 @@ func TestQuotaBoundsMetadata(t *testing.T) {
 	tags := map[string]string{"a": strings.Repeat("b", 256)}
 	m.wants(ompb.New(&ompb.SetKeyTags{Ref: ref("bkt"), Key: "tiny", Tags: tags}), ozerr.QuotaExceeded)
 	if n := m.bytesOfRows(); n < 15<<20 || n > 18<<20 {
-		t.Errorf("with a quota of 1 MiB, the rows have %d bytes", n)
+		t.Errorf("with a quota of 1 MiB, the rows have %v bytes, want 15 to 18 MiB", n)
 	}
 
 	// What has begun can finish, and deletions free space.

@@ -192,13 +192,19 @@ func (h *history) checkKey(name string, b *mbucket, key string, rows map[byte]in
 	if b.current(key) == nil {
 		resp := h.m.do(get(name, key))
 		deleted := b != nil && len(b.keys[key]) > 0
-		if resp.GetKey().GetKey().GetDeleteMarker() != deleted || (resp.Error == nil) != deleted {
-			h.Fatalf("%s/%q: %v, deleted: %v", name, key, resp, deleted)
+		if resp.GetKey().GetKey().GetDeleteMarker() != deleted {
+			h.Fatalf("%v/%q: delete marker: got %v, want %v",
+				name, key, resp.GetKey().GetKey().GetDeleteMarker(), deleted)
+		}
+		if (resp.Error == nil) != deleted {
+			h.Fatalf("%v/%q: got the error %v, want success: %v", name, key, resp.Error, deleted)
 		}
 	} else {
 		rows['k']++
-		if got := h.m.must(get(name, key)).GetKey().Key; !b.current(key).same(got) || !got.Latest {
-			h.Fatalf("%s/%q is %v, want %v", name, key, got, b.current(key))
+		if got := h.m.must(get(name, key)).GetKey().Key; !b.current(key).same(got) {
+			h.Fatalf("%v/%q is %v, want %v", name, key, got, b.current(key))
+		} else if !got.Latest {
+			h.Fatalf("%v/%q is %v, want it marked as the latest", name, key, got)
 		}
 	}
 	if b == nil {
@@ -242,8 +248,11 @@ func (h *history) checkListings(name string, b *mbucket) {
 	for _, k := range h.m.must(&ompb.Request{Op: &ompb.Request_ListKeys{ListKeys: &ompb.ListKeys{Ref: ref(name)}}}).GetKeys().Keys {
 		listed = append(listed, k.Key)
 	}
-	if !slices.Equal(got, want) || !slices.Equal(listed, current) {
-		h.Fatalf("%s lists %q and %q, want %q and %q", name, got, listed, want, current)
+	if !slices.Equal(got, want) {
+		h.Fatalf("versions of %v: got %q, want %q", name, got, want)
+	}
+	if !slices.Equal(listed, current) {
+		h.Fatalf("keys of %v: got %q, want %q", name, listed, current)
 	}
 }
 
@@ -280,8 +289,11 @@ func (h *history) checkBlocks() {
 	references, deleted := h.truth.references(), h.m.deleted()
 	for local := range h.truth.committed {
 		row, _ := c.blockRow(blockID{1, local})
-		if int(row.refs) != references[local] || h.m.referenced(local) != (references[local] > 0) {
-			h.Fatalf("block %d has %d references, want %d", local, row.refs, references[local])
+		if int(row.refs) != references[local] {
+			h.Fatalf("block %v: references: got %v, want %v", local, int(row.refs), references[local])
+		}
+		if got := h.m.referenced(local); got != (references[local] > 0) {
+			h.Fatalf("block %v: referenced: got %v, want %v", local, got, references[local] > 0)
 		}
 		if gone := references[local] == 0 && !h.truth.forgotten[local]; deleted[local] != gone {
 			h.Fatalf("block %d: deleted row %v, want %v", local, deleted[local], gone)

@@ -13,8 +13,12 @@ func lockedMachine(t *testing.T) *machine {
 	m := testMachine(t)
 	req := createBucket("vol", "locked", "alice", false)
 	req.GetCreateBucket().ObjectLock = true
-	if b := m.must(req).GetBucket(); b.Versioning != enabled || b.ObjectLock == nil {
-		t.Fatalf("%v", b)
+	b := m.must(req).GetBucket()
+	if b.Versioning != enabled {
+		t.Fatalf("versioning: got %v, want %v", b.Versioning, enabled)
+	}
+	if b.ObjectLock == nil {
+		t.Fatal("object lock configuration: got none, want one")
 	}
 	return m
 }
@@ -107,12 +111,16 @@ func TestNothingRemovesALockedVersion(t *testing.T) {
 	m.must(part("locked", "complied", up, 1, md5Hex("1"), block(m.index+10, 1)))
 	m.must(complete("locked", "complied", up, &ompb.Part{Number: 1, Etag: md5Hex("1")}))
 	for key, id := range map[string]string{"governed": governed, "complied": complied, "held": held} {
-		if k := m.must(getVersion("locked", key, id)).GetKey().Key; len(k.Blocks) != 1 || !m.referenced(k.Blocks[0].Id.Local) {
-			t.Errorf("%s is gone", key)
+		if k := m.must(getVersion("locked", key, id)).GetKey().Key; len(k.Blocks) != 1 {
+			t.Errorf("blocks of %v: got %v, want 1", key, len(k.Blocks))
+		} else if !m.referenced(k.Blocks[0].Id.Local) {
+			t.Errorf("the block of %v is gone, want it referenced", key)
 		}
 	}
-	if k := m.hold("locked", "held", held, false, ""); k.LegalHold || !k.LegalHoldOff {
-		t.Errorf("%v", k)
+	if k := m.hold("locked", "held", held, false, ""); k.LegalHold {
+		t.Error("LegalHold: got true, want false")
+	} else if !k.LegalHoldOff {
+		t.Error("LegalHoldOff: got false, want true")
 	}
 	m.deletes("held", held, false, "")
 	m.deletes("governed", governed, true, "")
@@ -145,12 +153,17 @@ func TestLocksOnNewVersions(t *testing.T) {
 
 	m.must(defaultLock(compliance, 0, 1))
 	k := m.must(commit("locked", "k", nil)).GetKey().Key
-	if want := time.Unix(0, m.now).UTC().AddDate(1, 0, 0).UnixNano(); k.Retention.GetMode() != compliance || k.Retention.UntilNs != want {
-		t.Errorf("%v", k.Retention)
+	if want := time.Unix(0, m.now).UTC().AddDate(1, 0, 0).UnixNano(); k.Retention.GetMode() != compliance {
+		t.Errorf("mode of the default retention: got %v, want %v", k.Retention.GetMode(), compliance)
+	} else if k.Retention.UntilNs != want {
+		t.Errorf("end of the default retention: got %v, want %v", k.Retention.UntilNs, want)
 	}
 	asked := m.must(with("locked", &ompb.Retention{Mode: governance, UntilNs: m.in(9)}, true)).GetKey().Key
-	if asked.Retention.Mode != governance || !asked.LegalHold {
-		t.Errorf("%v", asked)
+	if asked.Retention.Mode != governance {
+		t.Errorf("requested retention mode: got %v, want %v", asked.Retention.Mode, governance)
+	}
+	if !asked.LegalHold {
+		t.Error("requested legal hold: got false, want true")
 	}
 	m.must(defaultLock(governance, 3, 0))
 	for _, req := range []*ompb.Request{copyOf("locked", "k", "locked", "copy"), rename("locked", "copy", "renamed")} {
@@ -163,8 +176,10 @@ func TestLocksOnNewVersions(t *testing.T) {
 	upload.GetCreateUpload().LegalHold = true
 	id := m.must(upload).GetUpload().UploadId
 	m.must(part("locked", "k", id, 1, md5Hex("1")))
-	if k := m.must(complete("locked", "k", id, &ompb.Part{Number: 1, Etag: md5Hex("1")})).GetKey().Key; !k.LegalHold || k.Retention.GetMode() != governance {
-		t.Errorf("%v", k)
+	if k := m.must(complete("locked", "k", id, &ompb.Part{Number: 1, Etag: md5Hex("1")})).GetKey().Key; !k.LegalHold {
+		t.Error("the completed upload: legal hold: got false, want true")
+	} else if k.Retention.GetMode() != governance {
+		t.Errorf("the completed upload: retention mode: got %v, want %v", k.Retention.GetMode(), governance)
 	}
 	m.must(defaultLock("", 0, 0))
 	if k := m.must(commit("locked", "k", nil)).GetKey().Key; k.Retention != nil {

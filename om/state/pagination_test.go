@@ -34,8 +34,12 @@ func TestPagesFitIntoAMessage(t *testing.T) {
 		r := m.must(req)
 		next := r.GetKeys().GetNext() + r.GetVersions().GetNextKey() + r.GetUploads().GetNextKey() +
 			string(r.GetUndoPlan().GetNext())
-		if size := proto.Size(r); size > rpc.MaxMessage || next == "" {
-			t.Errorf("%v: the page has %d bytes, and continues after %q", req, size, next)
+		size := proto.Size(r)
+		if size > rpc.MaxMessage {
+			t.Errorf("%v: bytes of the page: got %v, want at most %v", req, size, rpc.MaxMessage)
+		}
+		if next == "" {
+			t.Errorf("%v: marker of the next page: got none, want one", req)
 		}
 	}
 	if steps := m.undo(undo); steps != keys {

@@ -28,8 +28,13 @@ func TestSnapshotKeepsTagsButNotGrants(t *testing.T) {
 			for _, tags := range []map[string]string{{"tag": "new"}, nil} {
 				setTags(tags)
 				k := m.must(getAt("bkt", "k", atSnapshot("s"))).GetKey().Key
-				if k.Meta.GetTags()["tag"] != "old" || len(k.Acl.GetGrants()) != len(privateACL.Grants) {
-					t.Errorf("after the version got the tags %v, the snapshot has %v", tags, k)
+				if k.Meta.GetTags()["tag"] != "old" {
+					t.Errorf("after the version got the tags %v: tag in the snapshot: got %q, want %q",
+						tags, k.Meta.GetTags()["tag"], "old")
+				}
+				if len(k.Acl.GetGrants()) != len(privateACL.Grants) {
+					t.Errorf("after the version got the tags %v: grants in the snapshot: got %v, want %v",
+						tags, len(k.Acl.GetGrants()), len(privateACL.Grants))
 				}
 			}
 		})

@@ -48,8 +48,8 @@ func TestModelOfThePast(t *testing.T) {
 			second := openDB(rt, filepath.Join(dir, "b"))
 			defer second.Close()
 			replay(rt, second, p.m.log, len(p.m.log))
-			if (&machine{t: rt, db: second}).hash() != p.m.hash() {
-				rt.Fatalf("replicas differ")
+			if got, want := (&machine{t: rt, db: second}).hash(), p.m.hash(); got != want {
+				rt.Fatalf("hash of the second replica: got %x, want %x", got, want)
 			}
 		}
 		p.expireAll()
@@ -225,8 +225,11 @@ func (p *pastModel) checkPoint(name string, then *mbucket, at point) {
 			continue
 		}
 		got := p.m.must(getAt(name, key, at.at)).GetKey().Key
-		if !v.sameData(got) || got.VersionId != v.id {
-			p.Fatalf("%s/%q at %v is %v, want %v", name, key, at.at, got, v)
+		if !v.sameData(got) {
+			p.Fatalf("%v/%q at %v: got %v, want the data of %v", name, key, at.at, got, v)
+		}
+		if got.VersionId != v.id {
+			p.Fatalf("%v/%q at %v: version: got %q, want %q", name, key, at.at, got.VersionId, v.id)
 		}
 		for _, b := range v.blocks {
 			if !p.m.referenced(b.Id.Local) {
@@ -457,8 +460,11 @@ func (p *pastModel) expireAll() {
 		}
 	}
 	for _, h := range table.Histories.Scan(tx, nil, nil) {
-		if h.Objects != 0 || h.Bytes != 0 {
-			p.Fatalf("a history still counts past versions: %v", h)
+		if h.Objects != 0 {
+			p.Fatalf("past versions that a history still counts: got %v, want 0", h.Objects)
+		}
+		if h.Bytes != 0 {
+			p.Fatalf("bytes that a history still counts: got %v, want 0", h.Bytes)
 		}
 		if len(h.Pins) > 0 {
 			p.Fatalf("a history still has pins: %v", h)

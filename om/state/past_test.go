@@ -273,12 +273,18 @@ func TestUndoWithVersions(t *testing.T) {
 	if got := ids(); !slices.Equal(got, want) {
 		t.Errorf("versions %q, want %q", got, want)
 	}
-	if got := m.must(getVersion("bkt", "erased", old.VersionId)).GetKey().Key; !proto.Equal(got.Retention, old.Retention) || got.Retention == nil {
-		t.Errorf("retention %v, want %v", got.Retention, old.Retention)
+	if got := m.must(getVersion("bkt", "erased", old.VersionId)).GetKey().Key; !proto.Equal(got.Retention, old.Retention) {
+		t.Errorf("retention: got %v, want %v", got.Retention, old.Retention)
+	} else if got.Retention == nil {
+		t.Error("retention: got none, want one")
 	}
 	m.must(fork("bkt", "fork", nil))
-	if k := m.must(get("fork", "marked")).GetKey().Key; k.Retention != nil || k.VersionId != "" {
-		t.Errorf("the fork has %v", k)
+	k := m.must(get("fork", "marked")).GetKey().Key
+	if k.Retention != nil {
+		t.Errorf("retention in the fork: got %v, want none", k.Retention)
+	}
+	if k.VersionId != "" {
+		t.Errorf("version id in the fork: got %q, want none", k.VersionId)
 	}
 }
 
@@ -293,12 +299,18 @@ func TestUndoBehindNewerVersions(t *testing.T) {
 	want := m.versionsOf()
 	m.must(removeVersion("bkt", "k", first.id))
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
-	if got := m.versionsOf(); len(got) != 3 || got[2] != want[1] {
-		t.Errorf("versions %q, before the removal %q", got, want)
+	if got := m.versionsOf(); len(got) != 3 {
+		t.Errorf("got the versions %q, want 3", got)
+	} else if got[2] != want[1] {
+		t.Errorf("oldest version: got %q, want %q", got[2], want[1])
 	}
 	m.must(getVersion("bkt", "k", first.id))
-	if k := m.must(get("bkt", "k")).GetKey().Key; k.Size != 1 || k.ModifiedNs != m.now {
-		t.Errorf("the current version is %v", k)
+	k := m.must(get("bkt", "k")).GetKey().Key
+	if k.Size != 1 {
+		t.Errorf("the current version: size: got %v, want 1", k.Size)
+	}
+	if k.ModifiedNs != m.now {
+		t.Errorf("the current version: modification time: got %v, want %v", k.ModifiedNs, m.now)
 	}
 	if n := m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at}); n != 0 {
 		t.Errorf("a repetition has %d steps", n)
@@ -382,8 +394,12 @@ func TestSnapshotsOutliveTheWindow(t *testing.T) {
 	m.wants(getAt("bkt", "a", atSnapshot("monday")), ozerr.SnapshotNotFound)
 	m.wantKeys("bkt", atSnapshot("old"), "a 1", "secret 2")
 
-	if d := m.must(purge("bkt", "secret", false)).GetDropped(); d.Objects != 0 || d.Kept != 1 {
-		t.Errorf("purged %v", d)
+	d := m.must(purge("bkt", "secret", false)).GetDropped()
+	if d.Objects != 0 {
+		t.Errorf("purged objects: got %v, want 0", d.Objects)
+	}
+	if d.Kept != 1 {
+		t.Errorf("kept objects: got %v, want 1", d.Kept)
 	}
 	m.must(purge("bkt", "secret", true))
 	m.wantFreed(2, 3)
@@ -438,8 +454,10 @@ func TestUndelete(t *testing.T) {
 	m.wants(undelete(b.Id, ""), ozerr.BucketNotFound)
 	tx = m.db.View()
 	defer tx.Discard()
-	if table.Documents.Has(tx, table.DocumentKey(b.Id, "policy")) || table.Usage.Get(tx, bucketUsageRow(b)) != nil {
-		t.Error("rows of the deleted bucket are left")
+	if table.Documents.Has(tx, table.DocumentKey(b.Id, "policy")) {
+		t.Error("the policy of the deleted bucket is left")
+	} else if got := table.Usage.Get(tx, bucketUsageRow(b)); got != nil {
+		t.Errorf("usage row of the deleted bucket: got %v, want none", got)
 	}
 }
 
@@ -468,8 +486,12 @@ func TestForkOutlivesItsSource(t *testing.T) {
 	m.must(purge("fork", "", false))
 	m.wantFreed(2, 3)
 	m.wantKeys("fork", nil, "a 1", "b 5", "d 4")
-	if u := m.bucketInfo("fork").Usage; u.Bytes != 10 || u.Objects != 3 {
-		t.Errorf("usage %v", u)
+	u := m.bucketInfo("fork").Usage
+	if u.Bytes != 10 {
+		t.Errorf("bytes of the fork: got %v, want 10", u.Bytes)
+	}
+	if u.Objects != 3 {
+		t.Errorf("objects of the fork: got %v, want 3", u.Objects)
 	}
 }
 
@@ -503,8 +525,12 @@ func TestHistoryRespectsMaxMoved(t *testing.T) {
 	}
 	m.must(copyFork("fork", 0))
 	for _, req := range []*ompb.Request{expireHistory(1, m.index), purge("bkt", "", false)} {
-		if d := inFullEntry(req).GetDropped(); d.Objects != 1 || (len(d.Next) > 0) != (req.GetExpireHistory() != nil) {
-			t.Errorf("%T: %v", req.Op, d)
+		d := inFullEntry(req).GetDropped()
+		if d.Objects != 1 {
+			t.Errorf("%T: dropped objects: got %v, want 1", req.Op, d.Objects)
+		}
+		if (len(d.Next) > 0) != (req.GetExpireHistory() != nil) {
+			t.Errorf("%T: has a next page: got %v, want %v", req.Op, len(d.Next) > 0, req.GetExpireHistory() != nil)
 		}
 	}
 }

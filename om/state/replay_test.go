@@ -34,7 +34,7 @@ func TestModel(t *testing.T) {
 			defer second.Close()
 			replay(rt, second, h.m.log, len(h.m.log))
 			if got := (&machine{t: rt, db: second}).hash(); got != want {
-				rt.Fatalf("replicas differ")
+				rt.Fatalf("hash of the second replica: got %x, want %x", got, want)
 			}
 		case 1:
 			crashes(rt, filepath.Join(dir, "c"), h.m.log, want)
@@ -82,8 +82,12 @@ func installed(rt *rapid.T, db *table.DB, dir string, want [32]byte) {
 	}
 	other := openDB(rt, dir)
 	defer other.Close()
-	if got := (&machine{t: rt, db: other}).hash(); got != want || applied(other) != applied(db) {
-		rt.Fatalf("the installed replica differs")
+	got := (&machine{t: rt, db: other}).hash()
+	if got != want {
+		rt.Fatalf("the installed replica: hash: got %x, want %x", got, want)
+	}
+	if index, wantIndex := applied(other), applied(db); index != wantIndex {
+		rt.Fatalf("the installed replica: applied index: got %v, want %v", index, wantIndex)
 	}
 }
 
@@ -114,7 +118,7 @@ func crashes(rt *rapid.T, dir string, log []*ompb.Request, want [32]byte) {
 				rt.Fatalf("close: %v", err)
 			}
 			if got != want {
-				rt.Fatalf("state after crashes differs")
+				rt.Fatalf("hash of the state after crashes: got %x, want %x", got, want)
 			}
 			return
 		}

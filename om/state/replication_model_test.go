@@ -97,8 +97,12 @@ func (s *site) compare(m *machine) {
 		name, result := [2]string{head.Key, versionid.Dashed(queuedVersionID(s.target, head))}, m.must(getVersion(bucket, head.Key, versionName(head))).GetKey()
 		want, got := copyOfVersion(result.Key), left[name]
 		delete(left, name)
-		if got.content != want.content || got.attributes != want.attributes {
-			m.t.Fatalf("%s %q: the target has %v, and not %v", bucket, name, got, want)
+		if got.content != want.content {
+			m.t.Fatalf("%v %q at the target: content: got %q, want %q", bucket, name, got.content, want.content)
+		}
+		if got.attributes != want.attributes {
+			m.t.Fatalf("%v %q at the target: attributes: got %q, want %q",
+				bucket, name, got.attributes, want.attributes)
 		}
 		if head.Latest {
 			newest = got
@@ -150,8 +154,11 @@ func TestEveryChangeIsMarked(t *testing.T) {
 		s.compare(m)
 		tx, end := m.view()
 		defer end()
-		if holdsAny(table.Unsent.Iter(tx, nil)) || holdsAny(table.UnsentCount.Iter(tx, nil)) {
-			rt.Fatalf("rows of the target or of its unsent changes are left")
+		if holdsAny(table.Unsent.Iter(tx, nil)) {
+			rt.Fatal("rows of unsent changes are left, want none")
+		}
+		if holdsAny(table.UnsentCount.Iter(tx, nil)) {
+			rt.Fatal("rows that count unsent changes are left, want none")
 		}
 	})
 }
@@ -249,7 +256,9 @@ func TestDeletedBucketLeavesNoTarget(t *testing.T) {
 	s.catchUp(m)
 	tx, end := m.view()
 	defer end()
-	if table.Targets.Get(tx, table.U64(s.target.BucketId)) != nil || holdsAny(table.Unsent.Iter(tx, nil)) {
-		t.Error("rows of the target or of its unsent changes are left")
+	if got := table.Targets.Get(tx, table.U64(s.target.BucketId)); got != nil {
+		t.Errorf("row of the target: got %v, want none", got)
+	} else if holdsAny(table.Unsent.Iter(tx, nil)) {
+		t.Error("rows of unsent changes are left, want none")
 	}
 }

@@ -24,8 +24,10 @@ func TestKeyNames(t *testing.T) {
 	for _, key := range []string{"a/../b", "//", "/", "\x00", "é", strings.Repeat("k", 1024), "a b+c%"} {
 		local++
 		m.must(commit("bkt", key, nil, block(local, 1)))
-		if got := m.must(get("bkt", key)).GetKey().Key; got.Key != key || got.Blocks[0].Id.Local != local {
-			t.Errorf("%q: %v", key, got)
+		if got := m.must(get("bkt", key)).GetKey().Key; got.Key != key {
+			t.Errorf("key: got %q, want %q", got.Key, key)
+		} else if got.Blocks[0].Id.Local != local {
+			t.Errorf("block of %q: got %v, want %v", key, got.Blocks[0].Id.Local, local)
 		}
 	}
 	for _, key := range []string{"", "\xff", strings.Repeat("k", 1025)} {
@@ -106,8 +108,11 @@ func TestLargeObjectRows(t *testing.T) {
 	m.must(copyOf("bkt", "moved", "bkt", "copy"))
 	m.must(remove("bkt", "moved"))
 	got := m.must(get("bkt", "copy")).GetKey().Key
-	if len(got.Blocks) != 2000 || got.Blocks[1999].Id.Local != 2099 {
-		t.Fatalf("%d blocks", len(got.Blocks))
+	if len(got.Blocks) != 2000 {
+		t.Fatalf("blocks of the copy: got %v, want 2000", len(got.Blocks))
+	}
+	if got.Blocks[1999].Id.Local != 2099 {
+		t.Fatalf("last block of the copy: got %v, want 2099", got.Blocks[1999].Id.Local)
 	}
 	m.must(remove("bkt", "copy"))
 	if n := len(m.deleted()); n != 2000 {
@@ -132,8 +137,12 @@ func (m *machine) upload(key string, sizes ...uint64) (string, []*ompb.Part) {
 func TestMultipartETag(t *testing.T) {
 	// md5("a"), md5("b"); echo -n | md5sum of the two binary digests.
 	got, err := partsums.ExtendETag(&ompb.Appends{}, &ompb.Part{Etag: md5Hex("a")}, &ompb.Part{Etag: md5Hex("b")})
-	if want := md5Hex("\x0c\xc1\x75\xb9\xc0\xf1\xb6\xa8\x31\xc3\x99\xe2\x69\x77\x26\x61", "\x92\xeb\x5f\xfe\xe6\xae\x2f\xec\x3a\xd7\x1c\x77\x75\x31\x57\x8f") + "-2"; got != want || err != nil {
-		t.Errorf("%s, want %s, %v", got, want, err)
+	want := md5Hex("\x0c\xc1\x75\xb9\xc0\xf1\xb6\xa8\x31\xc3\x99\xe2\x69\x77\x26\x61", "\x92\xeb\x5f\xfe\xe6\xae\x2f\xec\x3a\xd7\x1c\x77\x75\x31\x57\x8f") + "-2"
+	if got != want {
+		t.Errorf("ETag: got %q, want %q", got, want)
+	}
+	if err != nil {
+		t.Error(err)
 	}
 }
 
@@ -212,8 +221,11 @@ func TestListPartsAndUploads(t *testing.T) {
 	wantEqual(t, "key after the common prefix", l.Uploads[0].Key, "b")
 	wantEqual(t, "the uploads are truncated", l.Truncated, true)
 	l = m.must(&ompb.Request{Op: &ompb.Request_ListUploads{ListUploads: &ompb.ListUploads{Ref: ref("bkt"), Delimiter: "/", AfterKey: "a/", Prefix: ""}}}).GetUploads()
-	if len(l.CommonPrefixes) != 0 || len(l.Uploads) != 4 {
-		t.Errorf("%v", l)
+	if len(l.CommonPrefixes) != 0 {
+		t.Errorf("common prefixes: got %v, want 0", len(l.CommonPrefixes))
+	}
+	if len(l.Uploads) != 4 {
+		t.Errorf("uploads: got %v, want 4", len(l.Uploads))
 	}
 }
 

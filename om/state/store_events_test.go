@@ -111,8 +111,12 @@ func TestEvents(t *testing.T) {
 		t.Errorf("the event has no time: %v", events[0])
 	}
 	for i, e := range events[1:] {
-		if before := events[i]; e.Index < before.Index || (e.Index == before.Index && e.Ordinal < before.Ordinal) {
-			t.Errorf("event %d is out of order", i+1)
+		before := events[i]
+		if e.Index < before.Index {
+			t.Errorf("event %v is out of order: index: got %v, want at least %v", i+1, e.Index, before.Index)
+		}
+		if e.Index == before.Index && e.Ordinal < before.Ordinal {
+			t.Errorf("event %v is out of order: ordinal: got %v, want at least %v", i+1, e.Ordinal, before.Ordinal)
 		}
 	}
 }
@@ -145,8 +149,10 @@ func TestEventTargets(t *testing.T) {
 	events := m.events("all")
 	m.must(forget(events[:3]))
 	m.must(forget(events[:3])) // twice is once
-	if got := names(m.events("all")); len(got) != 7 || got[0] != "ObjectCreated:Put 1.jpg" {
-		t.Errorf("left for all: %q", got)
+	if got := names(m.events("all")); len(got) != 7 {
+		t.Errorf("left for all: got the events %q, want 7", got)
+	} else if got[0] != "ObjectCreated:Put 1.jpg" {
+		t.Errorf("left for all: first event: got %q, want %q", got[0], "ObjectCreated:Put 1.jpg")
 	}
 	if got := names(m.events("jpg")); len(got) != 5 {
 		t.Errorf("left for jpg: %q", got)

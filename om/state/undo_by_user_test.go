@@ -70,8 +70,10 @@ func TestUndoOfAUserNamesWhatAnotherHasChangedSince(t *testing.T) {
 	m.must(by("mallory", remove("bkt", "a")))
 	m.putAs("mallory", 3)
 	m.putAs("accomplice", 4)
-	if left := m.warning(r, undowarning.ChangedSinceByOthers); left.Count != 1 || left.First != "k" {
-		t.Errorf("changed since: %v", left)
+	if left := m.warning(r, undowarning.ChangedSinceByOthers); left.Count != 1 {
+		t.Errorf("changed since by others: keys: got %v, want 1", left.Count)
+	} else if left.First != "k" {
+		t.Errorf("changed since by others: first key: got %q, want %q", left.First, "k")
 	}
 	r.At = m.thisState()
 	m.putAs("accomplice", 5)

@@ -65,8 +65,10 @@ func TestExactUndoFailsForALockedCopy(t *testing.T) {
 	m.hold("bkt", "k", m.must(copied{date: 5, local: 1}.request()).GetKey().Key.VersionId, true, "")
 	plan := m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
 	errs := m.must(restoreKeys(ref("bkt"), plan.Steps)).GetRestores().Errors
-	if len(errs) != 1 || errs[0].Code != string(ozerr.KeyLocked) {
-		t.Error(errs)
+	if len(errs) != 1 {
+		t.Errorf("got the results %v, want one", errs)
+	} else if errs[0].Code != string(ozerr.KeyLocked) {
+		t.Errorf("error of the restore: got %q, want %q", errs[0].Code, string(ozerr.KeyLocked))
 	}
 	m.wantVersions(10, 1)
 }
@@ -109,8 +111,11 @@ func TestUndoNamesObjectsWithNewTagsOrACLs(t *testing.T) {
 	m.must(ompb.New(&ompb.SetKeyACL{Ref: ref("bkt"), Key: "public", Acl: public}))
 	for exact, want := range map[bool]uint64{false: 1, true: 3} {
 		got := m.warning(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: exact}, undowarning.Relabelled)
-		if got.Count != want || got.First != "deleted" {
-			t.Errorf("exact %v: %v, want %d keys", exact, got, want)
+		if got.Count != want {
+			t.Errorf("exact %v: relabelled keys: got %v, want %v", exact, got.Count, want)
+		}
+		if got.First != "deleted" {
+			t.Errorf("exact %v: first relabelled key: got %q, want %q", exact, got.First, "deleted")
 		}
 	}
 }
@@ -155,8 +160,10 @@ func TestUndoReachesATargetThatGetsNoDeletionsOfVersions(t *testing.T) {
 			s.receive(m, false, 0, func() bool { return false })
 			newest := slices.MaxFunc(slices.Collect(maps.Values(s.copies)),
 				func(a, b siteCopy) int { return cmp.Compare(a.date, b.date) })
-			if v := m.must(get("bkt", "k")).GetKey().Key; v.Size != 10 || newest.content != copyOfVersion(v).content {
-				t.Errorf("%s, %v: the key has %v, and the target %v", name, hidesTraces, v, newest)
+			if v := m.must(get("bkt", "k")).GetKey().Key; v.Size != 10 {
+				t.Errorf("%v, %v: size: got %v, want 10", name, hidesTraces, v.Size)
+			} else if want := copyOfVersion(v).content; newest.content != want {
+				t.Errorf("%v, %v: content at the target: got %q, want %q", name, hidesTraces, newest.content, want)
 			}
 			if steps := m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true}); steps > 0 {
 				t.Errorf("%s, %v: a repetition has %d steps", name, hidesTraces, steps)

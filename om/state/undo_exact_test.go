@@ -89,14 +89,18 @@ func TestOnlyLockFilesStayAway(t *testing.T) {
 	m.must(remove("bkt", "data/pack", "locks/4f1e", "web/yarn.lock", "uploaded this morning", "temporary"))
 	m.must(by("mallory", remove("bkt", "just uploaded")))
 	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at}
-	if left := m.warning(r, undowarning.LockFile); left.Count != 1 || left.First != "locks/4f1e" {
-		t.Errorf("left out: %v", left)
+	left := m.warning(r, undowarning.LockFile)
+	if left.Count != 1 {
+		t.Errorf("left out: lock files: got %v, want 1", left.Count)
+	}
+	if left.First != "locks/4f1e" {
+		t.Errorf("left out: first lock file: got %q, want %q", left.First, "locks/4f1e")
 	}
 	m.undo(r)
 	m.wantKeys("bkt", nil, "data/pack 1", "just uploaded 5", "temporary 4", "uploaded this morning 3", "web/yarn.lock 5000")
 	r.LockFiles = true
-	if m.undo(r) != 1 {
-		t.Error("they do not come back on request")
+	if got := m.undo(r); got != 1 {
+		t.Errorf("lock files that come back on request: got %v, want 1", got)
 	}
 }
 
@@ -244,8 +248,11 @@ func TestUndoWithoutAWindow(t *testing.T) {
 	r := &ompb.PlanUndo{Ref: ref("bkt"), At: atSnapshot("old"), Exact: true}
 	steps := m.plan(r).Steps
 	for i, e := range m.must(restoreKeys(r.Ref, steps)).GetRestores().Errors {
-		if e.Code != string(ozerr.InvalidBucketState) || steps[i].Refusal.GetCode() != e.Code {
-			t.Errorf("%v: %v", steps[i], e)
+		if e.Code != string(ozerr.InvalidBucketState) {
+			t.Errorf("%v: error: got %q, want %q", steps[i], e.Code, string(ozerr.InvalidBucketState))
+		}
+		if steps[i].Refusal.GetCode() != e.Code {
+			t.Errorf("%v: refusal in the plan: got %q, want %q", steps[i], steps[i].Refusal.GetCode(), e.Code)
 		}
 	}
 	m.must(createSnapshot("bkt", "present"))
@@ -270,8 +277,13 @@ func TestUndoGivesACopyTheDefaultRetention(t *testing.T) {
 		at := m.thisState()
 		m.put("bkt", "k", 2)
 		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
-		if k := m.must(get("bkt", "k")).GetKey().Key; k.Size != size || (k.Retention.GetUntilNs() <= m.now) != younger {
-			t.Errorf("younger: %t, %v", younger, k)
+		k := m.must(get("bkt", "k")).GetKey().Key
+		if k.Size != size {
+			t.Errorf("younger %v: size: got %v, want %v", younger, k.Size, size)
+		}
+		if (k.Retention.GetUntilNs() <= m.now) != younger {
+			t.Errorf("younger %v: free of retention: got %v, want %v",
+				younger, k.Retention.GetUntilNs() <= m.now, younger)
 		}
 	}
 }
@@ -337,8 +349,12 @@ func TestThinningCutsOffAppends(t *testing.T) {
 	m.must(appendAt("bkt", "k", 21, block(3, 300)))
 	m.must(remove("bkt", "k"))
 	for _, want := range []uint64{300, 0} {
-		if dropped := m.thin("bkt", young); dropped.FreedBytes != want || dropped.Objects != 0 {
-			t.Errorf("%v, want %d bytes", dropped, want)
+		dropped := m.thin("bkt", young)
+		if dropped.FreedBytes != want {
+			t.Errorf("freed bytes: got %v, want %v", dropped.FreedBytes, want)
+		}
+		if dropped.Objects != 0 {
+			t.Errorf("dropped objects: got %v, want 0", dropped.Objects)
 		}
 	}
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
@@ -369,8 +385,12 @@ func TestPurgeCountsWhatRemains(t *testing.T) {
 	m.put("bkt", "tmp", 2)
 	m.must(ompb.New(&ompb.RenameKey{Ref: ref("bkt"), Key: "tmp", To: "4711/renamed"}))
 	m.must(remove("bkt", "4711/alone", "4711/renamed"))
-	if dropped := m.must(purge("bkt", "4711/", false)).GetDropped(); dropped.Objects != 2 || dropped.Shared != 1 {
-		t.Error(dropped)
+	dropped := m.must(purge("bkt", "4711/", false)).GetDropped()
+	if dropped.Objects != 2 {
+		t.Errorf("dropped objects: got %v, want 2", dropped.Objects)
+	}
+	if dropped.Shared != 1 {
+		t.Errorf("shared objects: got %v, want 1", dropped.Shared)
 	}
 }
 

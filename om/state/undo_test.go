@@ -132,8 +132,12 @@ func TestNewUserDoesNotGetDeletedBuckets(t *testing.T) {
 	}
 	m.must(deleteUser("alice"))
 	m.must(setUser(&ompb.SetUser{Name: "alice"}))
-	if own, all := count("alice"), count(""); own != 0 || all != 1 {
-		t.Errorf("the new user sees %d deleted buckets, and administrators %d", own, all)
+	own, all := count("alice"), count("")
+	if own != 0 {
+		t.Errorf("deleted buckets that the new user sees: got %v, want 0", own)
+	}
+	if all != 1 {
+		t.Errorf("deleted buckets that administrators see: got %v, want 1", all)
 	}
 }
 
@@ -192,12 +196,18 @@ func TestListingOfThePastSkipsALimitedNumberOfKeys(t *testing.T) {
 	m.flush()
 	m.group = nil
 	r := &ompb.ListKeys{Ref: ref("bkt"), At: at}
-	if l := m.must(&ompb.Request{Op: &ompb.Request_ListKeys{ListKeys: r}}).GetKeys(); !l.Truncated || len(l.Keys) > 0 {
-		t.Errorf("the first page is %v", l)
+	l := m.must(&ompb.Request{Op: &ompb.Request_ListKeys{ListKeys: r}}).GetKeys()
+	if !l.Truncated {
+		t.Error("the first page: truncated: got false, want true")
+	}
+	if len(l.Keys) > 0 {
+		t.Errorf("the first page: keys: got %v, want 0", len(l.Keys))
 	}
 	m.wantKeys("bkt", at, "dir/old 1")
-	if got := m.listAt("bkt", "/", at, 0); len(got) != 1 || got[0] != "dir/" {
-		t.Errorf("folders %q", got)
+	if got := m.listAt("bkt", "/", at, 0); len(got) != 1 {
+		t.Errorf("got the folders %q, want one", got)
+	} else if got[0] != "dir/" {
+		t.Errorf("folder: got %q, want %q", got[0], "dir/")
 	}
 }
 

@@ -90,8 +90,12 @@ func TestQuota(t *testing.T) {
 			m.wants(copyOf("bkt", "a", "bkt", "c"), ozerr.QuotaExceeded)
 			upload := m.must(createUpload("bkt", "u")).GetUpload().UploadId
 			m.wants(part("bkt", "u", upload, 1, "e", block(1, 1)), ozerr.QuotaExceeded)
-			if u := m.must(getUsage(of)).GetUsage(); u.Bytes != 100 || u.Objects != 2 {
-				t.Errorf("usage: %v", u)
+			u := m.must(getUsage(of)).GetUsage()
+			if u.Bytes != 100 {
+				t.Errorf("used bytes: got %v, want 100", u.Bytes)
+			}
+			if u.Objects != 2 {
+				t.Errorf("objects: got %v, want 2", u.Objects)
 			}
 			m.must(remove("bkt", "b"))
 			m.must(part("bkt", "u", upload, 1, "e", block(2, 40)))

@@ -105,8 +105,11 @@ func TestListUsers(t *testing.T) {
 		list := m.must(&ompb.Request{Op: &ompb.Request_ListUsers{ListUsers: &ompb.ListUsers{Prefix: "team", After: after, Limit: 3}}}).GetUsers()
 		for _, u := range list.Users {
 			got, after = append(got, u.Name), u.Name
-			if !u.HasSecret || u.SealedSecret != nil {
-				t.Errorf("listed %v", u)
+			if !u.HasSecret {
+				t.Errorf("listed user %v: HasSecret: got false, want true", u.Name)
+			}
+			if u.SealedSecret != nil {
+				t.Errorf("listed user %v: sealed secret: got %q, want none", u.Name, u.SealedSecret)
 			}
 		}
 		more = list.Truncated
@@ -129,11 +132,15 @@ func TestSealedSecrets(t *testing.T) {
 		r.ClientId, r.Sequence = "c", 1
 		return r
 	}
-	if u := m.must(first("one")).GetUser(); string(u.SealedSecret) != "one" || !u.HasSecret {
-		t.Errorf("answer %v", u)
+	if u := m.must(first("one")).GetUser(); string(u.SealedSecret) != "one" {
+		t.Errorf("secret in the answer: got %q, want %q", string(u.SealedSecret), "one")
+	} else if !u.HasSecret {
+		t.Error("HasSecret in the answer: got false, want true")
 	}
-	if u := m.must(first("two")).GetUser(); string(u.SealedSecret) != "one" || sealed("alice") != "one" {
-		t.Errorf("a retry answers %v", u)
+	if u := m.must(first("two")).GetUser(); string(u.SealedSecret) != "one" {
+		t.Errorf("secret in the answer to a retry: got %q, want %q", string(u.SealedSecret), "one")
+	} else if got := sealed("alice"); got != "one" {
+		t.Errorf("stored secret after a retry: got %q, want %q", got, "one")
 	}
 	m.wants(setUser(&ompb.SetUser{Name: "alice", SealedSecret: []byte("two"), IfNoSecret: true}), ozerr.SecretAlreadyShown)
 	m.must(setUser(&ompb.SetUser{Name: "alice", SealedSecret: []byte("three")}))
@@ -153,8 +160,8 @@ func TestSealedSecrets(t *testing.T) {
 	m.wants(setUser(&ompb.SetUser{Name: "alice", MustExist: true, SealedSecret: []byte{}}), ozerr.UserNotFound)
 	m.must(setUser(&ompb.SetUser{Name: "alice", SealedSecret: []byte("four"), IfNoSecret: true}))
 	m.must(deleteUser("alice"))
-	if sealed("alice") != "" {
-		t.Error("deleted, but its secret is there")
+	if got := sealed("alice"); got != "" {
+		t.Errorf("secret of a deleted user: got %q, want none", got)
 	}
 	tx := m.db.View()
 	defer tx.Discard()

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -88,12 +87,18 @@ func TestVersionsOfAKey(t *testing.T) {
 			current = strings.TrimRight(strings.TrimPrefix(first, "k:"), "*!")
 		}
 		keys := m.must(&ompb.Request{Op: &ompb.Request_ListKeys{ListKeys: &ompb.ListKeys{Ref: ref("bkt")}}}).GetKeys().Keys
-		if (len(keys) == 1) != (current != "") || current != "" && keys[0].Etag != current {
+		if (len(keys) == 1) != (current != "") {
 			t.Fatalf("the listing has %v, want %q", keys, current)
 		}
+		if current != "" && keys[0].Etag != current {
+			t.Fatalf("listed ETag: got %q, want %q", keys[0].Etag, current)
+		}
 		got := m.do(get("bkt", "k")).GetKey().GetKey()
-		if got.GetEtag() != current || got.GetDeleteMarker() != strings.HasPrefix(want, "k:-") {
-			t.Fatalf("get: %v, want %q", got, current)
+		if got.GetEtag() != current {
+			t.Fatalf("get: ETag: got %q, want %q", got.GetEtag(), current)
+		}
+		if wantMarker := strings.HasPrefix(want, "k:-"); got.GetDeleteMarker() != wantMarker {
+			t.Fatalf("get: delete marker: got %v, want %v", got.GetDeleteMarker(), wantMarker)
 		}
 	}
 	put("a")
@@ -103,8 +108,10 @@ func TestVersionsOfAKey(t *testing.T) {
 	is("k:b* k:a!")
 	c := put("c")
 	is("k:c* k:b k:a!")
-	if m.must(getVersion("bkt", "k", b)).GetKey().Key.Etag != "b" || m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key.Etag != "a" {
-		t.Error("a version is not found by its id")
+	if got := m.must(getVersion("bkt", "k", b)).GetKey().Key.Etag; got != "b" {
+		t.Errorf("ETag of version %v: got %q, want %q", b, got, "b")
+	} else if got := m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key.Etag; got != "a" {
+		t.Errorf("ETag of the null version: got %q, want %q", got, "a")
 	}
 	m.wants(getVersion("bkt", "k", strings.Repeat("0", 32)), ozerr.VersionNotFound)
 	m.wants(getVersion("bkt", "k", "x"), ozerr.VersionNotFound)
@@ -132,8 +139,11 @@ func TestVersionsOfAKey(t *testing.T) {
 	put("e")
 	is("k:e*! k:c k:b")
 	null := m.removed(remove("bkt", "k"))
-	if null.VersionId != nullVersion || !null.MarkerAdded {
-		t.Errorf("%v", null)
+	if null.VersionId != nullVersion {
+		t.Errorf("version of the marker: got %q, want %q", null.VersionId, nullVersion)
+	}
+	if !null.MarkerAdded {
+		t.Error("MarkerAdded: got false, want true")
 	}
 	is("k:-*! k:c k:b")
 	m.removed(remove("bkt", "k"))
@@ -155,15 +165,19 @@ func TestVersionsOfAKey(t *testing.T) {
 		m.removed(removeVersion("bkt", "k", id))
 	}
 	is("")
-	if r := m.removed(remove("bkt", "k")); !r.MarkerAdded || r.Existed {
-		t.Errorf("a marker for a missing key: %v", r)
+	if r := m.removed(remove("bkt", "k")); !r.MarkerAdded {
+		t.Error("a marker for a missing key: MarkerAdded: got false, want true")
+	} else if r.Existed {
+		t.Error("a marker for a missing key: Existed: got true, want false")
 	}
 	m.wants(deleteBucket(ref("bkt")), ozerr.BucketNotEmpty)
 	m.removed(removeVersion("bkt", "k", m.must(get("bkt", "k")).GetKey().Key.VersionId))
 	m.must(deleteBucket(ref("bkt")))
 	for n := range local {
-		if m.referenced(n+1) || !m.deleted()[n+1] {
-			t.Errorf("block %d is still referenced", n+1)
+		if m.referenced(n + 1) {
+			t.Errorf("block %v is still referenced", n+1)
+		} else if !m.deleted()[n+1] {
+			t.Errorf("block %v is not among the deleted blocks", n+1)
 		}
 	}
 }
@@ -172,14 +186,20 @@ func TestVersionsOfAKey(t *testing.T) {
 func TestNullVersionOfAPlainBucket(t *testing.T) {
 	m := testMachine(t)
 	m.must(commit("bkt", "k", nil, block(1, 1)))
-	if got := m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key; got.VersionId != "" || !got.Latest {
-		t.Errorf("%v", got)
+	got := m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key
+	if got.VersionId != "" {
+		t.Errorf("version id: got %q, want none", got.VersionId)
+	}
+	if !got.Latest {
+		t.Error("latest: got false, want true")
 	}
 	if r := m.removed(removeVersion("bkt", "k", strings.Repeat("0", 32))); r.Existed {
 		t.Errorf("%v", r)
 	}
-	if r := m.removed(removeVersion("bkt", "k", nullVersion)); !r.Existed || r.VersionId != nullVersion {
-		t.Errorf("%v", r)
+	if r := m.removed(removeVersion("bkt", "k", nullVersion)); !r.Existed {
+		t.Error("removing the null version: Existed: got false, want true")
+	} else if r.VersionId != nullVersion {
+		t.Errorf("removing the null version: version id: got %q, want %q", r.VersionId, nullVersion)
 	}
 	if m.referenced(1) {
 		t.Error("the block is still referenced")
@@ -307,8 +327,12 @@ func TestChangeOfOneGeneration(t *testing.T) {
 	for _, req := range change(seen) {
 		m.wants(req, ozerr.PreconditionFailed)
 	}
-	if k := m.must(get("bkt", "k")).GetKey().Key; len(k.Meta.GetTags()) > 0 || k.Acl != nil {
-		t.Errorf("%v", k)
+	k := m.must(get("bkt", "k")).GetKey().Key
+	if len(k.Meta.GetTags()) > 0 {
+		t.Errorf("after the refused changes: tags: got %v, want 0", len(k.Meta.GetTags()))
+	}
+	if k.Acl != nil {
+		t.Errorf("after the refused changes: ACL: got %v, want none", k.Acl)
 	}
 }
 
@@ -327,8 +351,10 @@ func TestPlainBucketHasPlainRows(t *testing.T) {
 	for key := range tx.All() {
 		n += btoi(key[0] == 'w' || key[0] == 'z')
 	}
-	if n != 0 || table.Keys.Head(tx, table.ObjectKey(1, "k")).GetVersionId() != "" {
-		t.Error(fmt.Sprint(n, " rows of versions"))
+	if n != 0 {
+		t.Errorf("rows of versions: got %v, want 0", n)
+	} else if got := table.Keys.Head(tx, table.ObjectKey(1, "k")).GetVersionId(); got != "" {
+		t.Errorf("version id of the key: got %q, want none", got)
 	}
 }
 
@@ -354,8 +380,11 @@ func TestCopiesKeepDates(t *testing.T) {
 		t.Fatal(list)
 	}
 	for i, want := range []int64{list[0].ModifiedNs, 3 * day, 2 * day, 1 * day} {
-		if list[i].ModifiedNs != want || want == 0 {
-			t.Errorf("version %d has the date %d, want %d", i, list[i].ModifiedNs, want)
+		if list[i].ModifiedNs != want {
+			t.Errorf("date of version %v: got %v, want %v", i, list[i].ModifiedNs, want)
+		}
+		if want == 0 {
+			t.Errorf("version %v has no date, want one", i)
 		}
 	}
 	if list[1].Etag != "theirs-7" {

@@ -26,8 +26,10 @@ func TestLimitsNameTheCauseOfWaiting(t *testing.T) {
 				WaitsForProcessors: c.starved},
 			{Name: "idle:1"},
 		})
-		if len(notes) != 1 || notes[0].Text != "The speed is limited by "+want+"." {
-			t.Errorf("%v, want %q", notes, want)
+		if len(notes) != 1 {
+			t.Errorf("got the notes %v, want one about %q", notes, want)
+		} else if notes[0].Text != "The speed is limited by "+want+"." {
+			t.Errorf("note: got %q, want %q", notes[0].Text, "The speed is limited by "+want+".")
 		}
 	}
 }

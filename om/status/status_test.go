@@ -40,8 +40,10 @@ func TestProblemsOfEncoding(t *testing.T) {
 		f := healthy()
 		f.Encoding = report
 		problems := Assess(f).Problems
-		if len(problems) != min(len(want), 1) || (want != "" && !strings.Contains(problems[0].Action, want)) {
-			t.Errorf("%v: %v, want %q", report, problems, want)
+		if len(problems) != min(len(want), 1) {
+			t.Errorf("%v: got the problems %v, want %v", report, problems, min(len(want), 1))
+		} else if want != "" && !strings.Contains(problems[0].Action, want) {
+			t.Errorf("%v: action: got %q, want it to contain %q", report, problems[0].Action, want)
 		}
 	}
 }
@@ -64,8 +66,12 @@ func TestAdviceForDisksThatAreTooSmallForBackups(t *testing.T) {
 func TestReplacedDiskIsNotCounted(t *testing.T) {
 	f := healthy()
 	f.OutOfService["1"] = true
-	if s := Assess(f); s.CapacityBytes != 300<<30 || s.FreeBytes != 180<<30 {
-		t.Errorf("%d of %d bytes are free, want those of three disks", s.FreeBytes, s.CapacityBytes)
+	s := Assess(f)
+	if s.CapacityBytes != 300<<30 {
+		t.Errorf("three disks: capacity: got %v, want %v", s.CapacityBytes, 300<<30)
+	}
+	if s.FreeBytes != 180<<30 {
+		t.Errorf("three disks: free bytes: got %v, want %v", s.FreeBytes, 180<<30)
 	}
 }
 
@@ -100,13 +106,17 @@ func TestSharedDiskCountsOnce(t *testing.T) {
 		n.BootID, n.Disks[0].Device = "machine1", 5
 		n.Disks = append(n.Disks, &dnpb.Disk{Path: "/d2", Capacity: 100 << 30, Remaining: 60 << 30, Device: 5})
 	}
-	if s := Assess(f); s.CapacityBytes != 100<<30 || s.FreeBytes != 60<<30 {
-		t.Errorf("one disk: %d of %d are free", s.FreeBytes, s.CapacityBytes)
+	if s := Assess(f); s.CapacityBytes != 100<<30 {
+		t.Errorf("one disk: capacity: got %v, want %v", s.CapacityBytes, 100<<30)
+	} else if s.FreeBytes != 60<<30 {
+		t.Errorf("one disk: free bytes: got %v, want %v", s.FreeBytes, 60<<30)
 	}
 	f.Datanodes[0].BootID, f.Datanodes[1].Disks[1].Device = "machine2", 6
 	f.Datanodes[2].Disks[0].Device = 0 // unknown
-	if s := Assess(f); s.CapacityBytes != 400<<30 || s.FreeBytes != 240<<30 {
-		t.Errorf("four disks: %d of %d are free", s.FreeBytes, s.CapacityBytes)
+	if s := Assess(f); s.CapacityBytes != 400<<30 {
+		t.Errorf("four disks: capacity: got %v, want %v", s.CapacityBytes, 400<<30)
+	} else if s.FreeBytes != 240<<30 {
+		t.Errorf("four disks: free bytes: got %v, want %v", s.FreeBytes, 240<<30)
 	}
 }
 
@@ -219,8 +229,11 @@ func TestAssess(t *testing.T) {
 			if isError := p.Severity == ompb.Problem_ERROR; isError != c.error {
 				t.Errorf("severity %v", p.Severity)
 			}
-			if p.Kind == "" || p.Count < uint64(len(p.Items)) {
-				t.Errorf("a program cannot use %v", p)
+			if p.Kind == "" {
+				t.Errorf("a program cannot use %v: kind: got none, want one", p)
+			}
+			if p.Count < uint64(len(p.Items)) {
+				t.Errorf("a program cannot use %v: count: got %v, want at least %v", p, p.Count, uint64(len(p.Items)))
 			}
 		})
 	}
@@ -234,8 +247,11 @@ func TestFullStoreSaysThatItIsFull(t *testing.T) {
 		f.Datanodes[i].Remaining = 1 << 20
 	}
 	p := Assess(f).Problems[0]
-	if p.Kind != "store-full" || p.Action != "Add disks, or delete objects."+adviceForOtherFiles {
-		t.Error(p)
+	if p.Kind != "store-full" {
+		t.Errorf("kind: got %q, want %q", p.Kind, "store-full")
+	}
+	if p.Action != "Add disks, or delete objects."+adviceForOtherFiles {
+		t.Errorf("action: got %q, want %q", p.Action, "Add disks, or delete objects."+adviceForOtherFiles)
 	}
 	f.Balancing = true // the owner has added disks
 	if p = Assess(f).Problems[0]; !strings.HasPrefix(p.Action, "The balancer is moving data") {
@@ -260,8 +276,11 @@ func TestAdviceSendsNobodyToLookForWorkingDisks(t *testing.T) {
 	f.Check = &ompb.CheckRecord{Last: &ompb.CheckReport{}}
 	f.LateTasks = []string{"deletions"}
 	for _, p := range []*ompb.Problem{containersAwaitingSpace(f), failedCheck(f), lateTasks(f)} {
-		if strings.Contains(p.Action, "Mount") || strings.Contains(p.Action, "Start") {
-			t.Errorf("%s: %s", p.Kind, p.Action)
+		if strings.Contains(p.Action, "Mount") {
+			t.Errorf("action for %v: got %q, want it without %q", p.Kind, p.Action, "Mount")
+		}
+		if strings.Contains(p.Action, "Start") {
+			t.Errorf("action for %v: got %q, want it without %q", p.Kind, p.Action, "Start")
 		}
 	}
 }
@@ -280,8 +299,11 @@ func TestFullStoreNamesWhatIsFull(t *testing.T) {
 	f.Datanodes = f.Datanodes[:3]
 	f.Datanodes[1].Remaining = 1 << 20
 	p := Assess(f).Problems[0]
-	if p.Title != "The store is full" || strings.Join(p.Items, ", ") != "/d1 on dn2" {
-		t.Error(p)
+	if p.Title != "The store is full" {
+		t.Errorf("title: got %q, want %q", p.Title, "The store is full")
+	}
+	if got := strings.Join(p.Items, ", "); got != "/d1 on dn2" {
+		t.Errorf("items: got %q, want %q", got, "/d1 on dn2")
 	}
 }
 
@@ -317,8 +339,12 @@ func TestGrowth(t *testing.T) {
 	for i := range 13 { // two hours
 		g.Add(now.Add(time.Duration(i)*10*time.Minute), uint64(i)*600_000)
 		g.Add(now.Add(time.Duration(i)*10*time.Minute+time.Second), 1<<50) // too soon after the last one
-		if rate := g.Rate(); i < 6 && rate != 0 || i >= 6 && rate != 1000 {
-			t.Errorf("after %d samples: %v bytes per second", i+1, rate)
+		rate := g.Rate()
+		if i < 6 && rate != 0 {
+			t.Errorf("bytes per second after %v samples: got %v, want 0", i+1, rate)
+		}
+		if i >= 6 && rate != 1000 {
+			t.Errorf("bytes per second after %v samples: got %v, want 1000", i+1, rate)
 		}
 	}
 }
@@ -368,8 +394,10 @@ func TestGrowthHistory(t *testing.T) {
 func TestSafeModeBeginsBeforeSilentDatanodesAreStale(t *testing.T) {
 	f := healthy()
 	f.Silent = map[string]bool{"1": true, "2": true, "3": true}
-	if problems := Assess(f).Problems; len(problems) != 2 || problems[1].Kind != "safe-mode" {
-		t.Errorf("the problems are %v", problems)
+	if problems := Assess(f).Problems; len(problems) != 2 {
+		t.Errorf("got the problems %v, want 2", problems)
+	} else if problems[1].Kind != "safe-mode" {
+		t.Errorf("second problem: got %q, want %q", problems[1].Kind, "safe-mode")
 	}
 }
 
@@ -439,8 +467,10 @@ func TestRunningDatanodesOutOfServiceAreNoted(t *testing.T) {
 		}
 	}
 	f.IsMultiDiskServer = true
-	if notes := OutOfService(f); len(notes) != 1 || notes[0].Kind != "datanodes-in-maintenance" {
-		t.Errorf("with a removed disk: %v", notes)
+	if notes := OutOfService(f); len(notes) != 1 {
+		t.Errorf("with a removed disk: got the notes %v, want one", notes)
+	} else if notes[0].Kind != "datanodes-in-maintenance" {
+		t.Errorf("with a removed disk: kind of the note: got %q, want %q", notes[0].Kind, "datanodes-in-maintenance")
 	}
 }
 

@@ -32,7 +32,11 @@ func TestOpenWithSmallerMemTablesAfterACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closed(t, db)
-	if got := all(db); len(got) < 100 || !maps.Equal(got, want) {
-		t.Errorf("%d of %d rows", len(got), len(want))
+	got := all(db)
+	if len(got) < 100 {
+		t.Errorf("rows: got %v, want at least 100", len(got))
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("the %v rows after the crash differ from the %v wanted ones", len(got), len(want))
 	}
 }

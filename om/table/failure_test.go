@@ -39,8 +39,12 @@ func layered(t *testing.T) (dir string, rows map[string]string) {
 	view.Discard()
 	closed(t, db)
 	dir = filepath.Join(testenv.FastTempDir(t), "db")
-	if _, _, imported := Import(dir, &stream, small()); err != nil || imported != nil {
-		t.Fatal(err, imported)
+	_, _, imported := Import(dir, &stream, small())
+	if err != nil {
+		t.Fatalf("export: %v", err)
+	}
+	if imported != nil {
+		t.Fatalf("import: %v", imported)
 	}
 	for layer := 2; layer <= 3; layer++ {
 		db = open(t, dir)
@@ -76,8 +80,16 @@ func rightOrFails(t *testing.T, db *DB, rows map[string]string, scan bool) (fail
 	}
 	want := slices.Sorted(maps.Keys(rows))
 	for key, value := range Extra.Scan(tx, nil, nil) {
-		if len(want) == 0 || string(key) != want[0] || string(value) != rows[want[0]] {
-			t.Errorf("the scan has a wrong row %s", key)
+		if len(want) == 0 {
+			t.Errorf("the scan has the row %s, want no more rows", key)
+			return true
+		}
+		if string(key) != want[0] {
+			t.Errorf("key in the scan: got %q, want %q", string(key), want[0])
+			return true
+		}
+		if string(value) != rows[want[0]] {
+			t.Errorf("value of %s in the scan: got %q, want %q", key, string(value), rows[want[0]])
 			return true
 		}
 		want = want[1:]
@@ -146,13 +158,19 @@ func TestDamageIsNeverRead(t *testing.T) {
 			}
 			_ = db.Verify(db.Files()...)
 			closed(t, db)
-			if _, err := Open(dir, o); !errors.Is(reported, ErrCorrupt) || !errors.Is(err, ErrCorrupt) {
-				t.Fatalf("byte %d of %s: %v, then %v", at, name, reported, err)
+			if _, err := Open(dir, o); !errors.Is(reported, ErrCorrupt) {
+				t.Fatalf("byte %v of %v: reported error: got %v, want %v", at, name, reported, ErrCorrupt)
+			} else if !errors.Is(err, ErrCorrupt) {
+				t.Fatalf("byte %v of %v: next Open: got %v, want %v", at, name, err, ErrCorrupt)
 			}
 		}
 	}
-	if tables := len(tableFiles(source)); tables != 3 || byReads < 10 {
-		t.Errorf("%d tables, and reads found %d cases of damage", tables, byReads)
+	tables := len(tableFiles(source))
+	if tables != 3 {
+		t.Errorf("tables: got %v, want 3", tables)
+	}
+	if byReads < 10 {
+		t.Errorf("cases of damage that reads found: got %v, want at least 10", byReads)
 	}
 }
 
@@ -181,8 +199,10 @@ func TestUnreadableBlockIsAnError(t *testing.T) {
 	if err := os.Truncate(tableFiles(dir)[0], 0); err != nil {
 		t.Fatal(err)
 	}
-	if !rightOrFails(t, db, rows, false) || !errors.Is(db.Err(), ErrCorrupt) {
-		t.Errorf("the database goes on: %v", db.Err())
+	if !rightOrFails(t, db, rows, false) {
+		t.Error("the reads of a truncated table succeed, want a failure")
+	} else if got := db.Err(); !errors.Is(got, ErrCorrupt) {
+		t.Errorf("error of the database: got %v, want %v", got, ErrCorrupt)
 	}
 }
 
@@ -216,8 +236,11 @@ func failedCompaction(t *testing.T, dir string, harm func()) {
 	time.Sleep(time.Minute) // of the simulated clock
 	view := db.View()
 	defer view.Discard()
-	if !errors.Is(view.Err(), ErrCorrupt) || !errors.Is(reported, ErrCorrupt) {
-		t.Errorf("the database goes on: a view has the error %v, and %v was reported", view.Err(), reported)
+	if got := view.Err(); !errors.Is(got, ErrCorrupt) {
+		t.Errorf("error of a view: got %v, want %v", got, ErrCorrupt)
+	}
+	if !errors.Is(reported, ErrCorrupt) {
+		t.Errorf("reported error: got %v, want %v", reported, ErrCorrupt)
 	}
 	if now := db.Files(); slices.ContainsFunc(old, func(id uint64) bool { return !slices.Contains(now, id) }) {
 		t.Errorf("the tables %v have replaced %v", now, old)
@@ -242,8 +265,11 @@ func TestCompactionThatCannotCreateATable(t *testing.T) {
 		db := open(t, dir)
 		defer closed(t, db)
 		_, marked := os.Stat(filepath.Join(dir, suspectName))
-		if rightOrFails(t, db, rows, true) || !errors.Is(marked, os.ErrNotExist) {
-			t.Error("the database has not recovered")
+		if rightOrFails(t, db, rows, true) {
+			t.Error("the database has not recovered: reads fail")
+		}
+		if !errors.Is(marked, os.ErrNotExist) {
+			t.Errorf("the database has not recovered: stat of %v: got %v, want %v", suspectName, marked, os.ErrNotExist)
 		}
 	})
 }
@@ -325,8 +351,10 @@ func TestFailedOpenWithoutAFlush(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	if _, err := Open(crashed, small()); err == nil || time.Since(began) > 90*time.Second {
-		t.Errorf("Open returns %v after %v", err, time.Since(began))
+	if _, err := Open(crashed, small()); err == nil {
+		t.Error("Open: got no error, want one")
+	} else if got := time.Since(began); got > 90*time.Second {
+		t.Errorf("duration of Open: got %v, want at most %v", got, 90*time.Second)
 	}
 }
 
@@ -367,8 +395,10 @@ func TestFailedSyncOfTheManifest(t *testing.T) {
 		}
 		db := open(t, dir)
 		defer closed(t, db)
-		if len(change) == 0 || rightOrFails(t, db, rows, false) {
-			t.Errorf("the database has not recovered from a change of %d bytes", len(change))
+		if len(change) == 0 {
+			t.Error("the change of the manifest is empty, want some bytes")
+		} else if rightOrFails(t, db, rows, false) {
+			t.Errorf("the database has not recovered from a change of %v bytes", len(change))
 		}
 	})
 }
@@ -411,7 +441,7 @@ func TestMisplacedBlockIsAnError(t *testing.T) {
 	start := func(i int) int { return bytes.Index(content, fmt.Appendf(nil, "key%03d", i)) }
 	from, to, end := start(4), start(5), start(6)
 	if to-from != end-to {
-		t.Fatal("the blocks have different lengths")
+		t.Fatalf("the blocks have %v and %v bytes, want equal lengths", to-from, end-to)
 	}
 	copy(content[to:end], content[from:to])
 	if err := os.WriteFile(path, content, 0o600); err != nil {
@@ -423,8 +453,10 @@ func TestMisplacedBlockIsAnError(t *testing.T) {
 	defer abandon(db)
 	view := db.View()
 	defer view.Discard()
-	if _, found := Extra.Get(view, []byte("key005")); found || !errors.Is(view.Err(), ErrCorrupt) {
-		t.Errorf("found: %v, error: %v", found, view.Err())
+	if _, found := Extra.Get(view, []byte("key005")); found {
+		t.Error("key005 is found, want its read to fail")
+	} else if got := view.Err(); !errors.Is(got, ErrCorrupt) {
+		t.Errorf("error of the view: got %v, want %v", got, ErrCorrupt)
 	}
 }
 

@@ -119,11 +119,15 @@ func TestGapBehindARow(t *testing.T) {
 	}
 	countRows(tx.Scratch())
 	if len(db.gaps.list) != 0 {
-		t.Fatal("WrittenSince or a transaction that writes has recorded a gap")
+		t.Fatalf("gaps that WrittenSince or a transaction that writes has recorded: got %v, want 0", len(db.gaps.list))
 	}
 	for range 3 {
-		if rows := countRows(tx); rows != 2 || len(db.gaps.list) != 1 {
-			t.Fatalf("%d rows and %d gaps, want 2 and 1", rows, len(db.gaps.list))
+		rows := countRows(tx)
+		if rows != 2 {
+			t.Fatalf("rows: got %v, want 2", rows)
+		}
+		if len(db.gaps.list) != 1 {
+			t.Fatalf("gaps: got %v, want 1", len(db.gaps.list))
 		}
 	}
 }

@@ -64,8 +64,10 @@ func checkRows(t *testing.T, tx *Txn) {
 		want[key[0]] = bytes.Clone(value)
 	}
 	for key := byte('a'); key < 'a'+6; key++ {
-		if got, ok := Cluster.Get(tx, []byte{key}); ok != (want[key] != nil) || !bytes.Equal(got, want[key]) {
-			t.Fatalf("row %c at index %d: %q, want %q", key, tx.Index(), got, want[key])
+		if got, ok := Cluster.Get(tx, []byte{key}); ok != (want[key] != nil) {
+			t.Fatalf("row %c at index %v: found: got %v, want %v", key, tx.Index(), ok, want[key] != nil)
+		} else if !bytes.Equal(got, want[key]) {
+			t.Fatalf("row %c at index %v: value: got %q, want %q", key, tx.Index(), got, want[key])
 		}
 		if got := Containers.Shared(tx, []byte{key}); got.GetId() != id(want[key]) {
 			t.Fatalf("shared row %c at index %d: %v, want the id %s", key, tx.Index(), got, want[key])
@@ -88,8 +90,12 @@ func TestChangedSince(t *testing.T) {
 		}
 		view := db.View()
 		defer view.Discard()
-		if keys, known := Containers.ChangedSince(view, after); known != wantKnown || (known && len(keys) != rows) {
-			t.Errorf("at %d after %d: %d keys, known: %t", index, after, len(keys), known)
+		keys, known := Containers.ChangedSince(view, after)
+		if known != wantKnown {
+			t.Errorf("at %v after %v: known: got %v, want %v", index, after, known, wantKnown)
+		}
+		if known && len(keys) != rows {
+			t.Errorf("at %v after %v: changed keys: got %v, want %v", index, after, len(keys), rows)
 		}
 	}
 	expect(1, func(tx *Txn) { Containers.Put(tx, U64(1), &ompb.ContainerInfo{}) }, 0, 1, true)
@@ -147,7 +153,9 @@ func TestChangedSinceAdmitsForgottenWrites(t *testing.T) {
 	if _, known := Containers.ChangedSince(tx, 1); known {
 		t.Error("the list of changes counts as complete although a write was forgotten")
 	}
-	if keys, known := Containers.ChangedSince(tx, 2); !known || len(keys) != maxHotRows {
-		t.Errorf("the last commit has %d changes; complete: %v", len(keys), known)
+	if keys, known := Containers.ChangedSince(tx, 2); !known {
+		t.Error("the changes of the last commit: complete: got false, want true")
+	} else if len(keys) != maxHotRows {
+		t.Errorf("the changes of the last commit: keys: got %v, want %v", len(keys), maxHotRows)
 	}
 }

@@ -122,8 +122,10 @@ func TestManifestIsDamagedBeforeACheckpoint(t *testing.T) {
 			}
 			for _, dir := range []string{crashed, dir} {
 				db = open(t, dir)
-				if value(db, "old") != "in a table" || value(db, "new") != "in a log" {
-					t.Errorf("the rows are %q", all(db))
+				if got := value(db, "old"); got != "in a table" {
+					t.Errorf("old row: got %q, want %q", got, "in a table")
+				} else if got := value(db, "new"); got != "in a log" {
+					t.Errorf("new row: got %q, want %q", got, "in a log")
 				}
 				closed(t, db)
 			}

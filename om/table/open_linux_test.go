@@ -24,8 +24,11 @@ func BenchmarkOpen(b *testing.B) {
 				dropFromCache(b, dir)
 				read -= bytesFromDisk(b)
 				db, err := Open(dir, o)
-				if err != nil || value(db, fmt.Sprintf("%050d", 777)) == "" {
+				if err != nil {
 					b.Fatal(err)
+				}
+				if value(db, fmt.Sprintf("%050d", 777)) == "" {
+					b.Fatal("row 777 is empty, want a value")
 				}
 				read += bytesFromDisk(b)
 				closed(b, db)

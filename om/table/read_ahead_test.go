@@ -22,8 +22,10 @@ func TestReadAhead(t *testing.T) {
 	wait()
 	tx.badger.Discard() // so every read from badger fails
 	for name, value := range want {
-		if got := string(tx.Meta(name)); got != value || tx.Err() != nil {
-			t.Errorf("%s is %q, want %q: %v", name, got, value, tx.Err())
+		if got := string(tx.Meta(name)); got != value {
+			t.Errorf("%v: got %q, want %q", name, got, value)
+		} else if actual := tx.Err(); actual != nil {
+			t.Errorf("error after reading %v: got %v, want none", name, actual)
 		}
 	}
 }

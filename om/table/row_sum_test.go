@@ -48,8 +48,10 @@ func TestSumFollowsTheRows(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := export(db, io.Discard); err != nil || db.sum.Rows != uint64(len(model)) {
-			t.Fatalf("%v, the model has %d rows: %v", db.sum, len(model), err)
+		if err := export(db, io.Discard); err != nil {
+			t.Fatalf("export: %v", err)
+		} else if db.sum.Rows != uint64(len(model)) {
+			t.Fatalf("rows in the sum: got %v, want %v", db.sum.Rows, uint64(len(model)))
 		}
 		if db.applied.index%100 == 0 {
 			closed(t, db)
@@ -81,8 +83,10 @@ func TestWrongRowsAreNotExported(t *testing.T) {
 					set(t, db, 4, "a", "4")
 				}
 				var stream bytes.Buffer
-				if err := export(db, &stream); !errors.Is(err, ErrCorrupt) || db.Err() == nil {
-					t.Errorf("the export: %v; the database: %v", err, db.Err())
+				if err := export(db, &stream); !errors.Is(err, ErrCorrupt) {
+					t.Errorf("error of the export: got %v, want %v", err, ErrCorrupt)
+				} else if db.Err() == nil {
+					t.Error("error of the database: got none, want one")
 				}
 				if _, _, err := Import(filepath.Join(dir, "new"), &stream, small()); err == nil {
 					t.Error("the export is complete")

@@ -21,7 +21,9 @@ func TestEveryLogIsSynced(t *testing.T) {
 		want = slices.DeleteFunc(want, func(p string) bool { return p == path })
 		return nil
 	})
-	if err != nil || len(want) > 0 {
-		t.Errorf("not synced: %v, %v", want, err)
+	if err != nil {
+		t.Error(err)
+	} else if len(want) > 0 {
+		t.Errorf("got the unsynced logs %v, want none", want)
 	}
 }

@@ -63,8 +63,12 @@ func TestCommitMovesApplied(t *testing.T) {
 	before := db.View()
 	defer before.Discard()
 	set(t, db, 7, "a", "1")
-	if index, term := db.Applied(); index != 7 || term != 1 {
-		t.Errorf("applied %d %d", index, term)
+	index, term := db.Applied()
+	if index != 7 {
+		t.Errorf("applied index: got %v, want 7", index)
+	}
+	if term != 1 {
+		t.Errorf("applied term: got %v, want 1", term)
 	}
 	if before.Meta("a") != nil {
 		t.Error("a view sees a later commit")
@@ -74,14 +78,14 @@ func TestCommitMovesApplied(t *testing.T) {
 	}
 	tx := db.Update()
 	tx.SetMeta("a", []byte("2"))
-	if string(tx.Meta("a")) != "2" {
-		t.Error("a transaction does not see its own write")
+	if got := string(tx.Meta("a")); got != "2" {
+		t.Errorf("a transaction's read of its own write: got %q, want %q", got, "2")
 	}
 	if err := tx.Commit(7, 1); err == nil {
 		t.Error("committed at the applied index")
 	}
-	if value(db, "a") != "1" {
-		t.Error("a refused commit had an effect")
+	if got := value(db, "a"); got != "1" {
+		t.Errorf("row a after a refused commit: got %q, want %q", got, "1")
 	}
 }
 
@@ -89,8 +93,10 @@ func TestOpenGoesBackToTheCheckpoint(t *testing.T) {
 	dir := t.TempDir()
 	db := open(t, dir)
 	set(t, db, 1, "a", "1")
-	if index, _, err := db.Barrier(); index != 1 || err != nil {
-		t.Fatal(index, err)
+	if index, _, err := db.Barrier(); err != nil {
+		t.Fatal(err)
+	} else if index != 1 {
+		t.Fatalf("index of the barrier: got %v, want 1", index)
 	}
 	set(t, db, 2, "a", "2")
 	set(t, db, 3, "b", "3")
@@ -101,8 +107,10 @@ func TestOpenGoesBackToTheCheckpoint(t *testing.T) {
 	if index, _ := db.Applied(); index != 1 {
 		t.Fatalf("applied %d", index)
 	}
-	if value(db, "a") != "1" || value(db, "b") != "" {
-		t.Error("rows beyond the checkpoint are visible")
+	if got := value(db, "a"); got != "1" {
+		t.Errorf("back at the checkpoint: row a: got %q, want %q", got, "1")
+	} else if got := value(db, "b"); got != "" {
+		t.Errorf("back at the checkpoint: row b: got %q, want none", got)
 	}
 	replay := db.Update() // both entries in one batch
 	Extra.Put(replay, []byte("a"), []byte("2"))
@@ -110,8 +118,11 @@ func TestOpenGoesBackToTheCheckpoint(t *testing.T) {
 	if err := replay.Commit(3, 1); err != nil {
 		t.Fatal(err)
 	}
-	if value(db, "a") != "2" || value(db, "b") != "3" {
-		t.Errorf("after the replay, a is %q and b is %q, want 2 and 3", value(db, "a"), value(db, "b"))
+	if got := value(db, "a"); got != "2" {
+		t.Errorf("after the replay: row a: got %q, want %q", got, "2")
+	}
+	if got := value(db, "b"); got != "3" {
+		t.Errorf("after the replay: row b: got %q, want %q", got, "3")
 	}
 	closed(t, db)
 	db = open(t, dir)
@@ -130,8 +141,10 @@ func TestWithoutCheckpointNothingIsApplied(t *testing.T) {
 	}
 	db = open(t, dir)
 	defer closed(t, db)
-	if index, _ := db.Applied(); index != 0 || value(db, "a") != "" {
-		t.Error("a database without a checkpoint is not empty")
+	if index, _ := db.Applied(); index != 0 {
+		t.Errorf("a database without a checkpoint: applied index: got %v, want 0", index)
+	} else if got := value(db, "a"); got != "" {
+		t.Errorf("a database without a checkpoint: row a: got %q, want none", got)
 	}
 }
 
@@ -152,8 +165,8 @@ func TestDeleteIsWrittenThrough(t *testing.T) {
 	if err := tx.Commit(2, 1); err != nil {
 		t.Fatal(err)
 	}
-	if value(db, "a") != "" {
-		t.Error("a removed row came back")
+	if got := value(db, "a"); got != "" {
+		t.Errorf("the removed row: got %q, want none", got)
 	}
 }
 
@@ -290,8 +303,11 @@ func TestHugeTransaction(t *testing.T) {
 	for range Extra.Scan(view, nil, nil) {
 		count++
 	}
-	if count != n || view.Err() != nil {
-		t.Errorf("%d rows, %v", count, view.Err())
+	if count != n {
+		t.Errorf("rows: got %v, want %v", count, n)
+	}
+	if got := view.Err(); got != nil {
+		t.Errorf("error of the view: got %v, want none", got)
 	}
 }
 
@@ -539,8 +555,12 @@ func TestKeyRowReadings(t *testing.T) {
 		for range bodyRows.Scan(tx, nil, nil) {
 			bodies++
 		}
-		if want := (pieces + BodyPieces - 1) / BodyPieces; pieces > InlinePieces && bodies != want || pieces <= InlinePieces*2/3 && bodies != 0 {
-			t.Errorf("%d pieces: %d body rows", pieces, bodies)
+		want := (pieces + BodyPieces - 1) / BodyPieces
+		if pieces > InlinePieces && bodies != want {
+			t.Errorf("body rows for %v pieces: got %v, want %v", pieces, bodies, want)
+		}
+		if pieces <= InlinePieces*2/3 && bodies != 0 {
+			t.Errorf("body rows for %v pieces: got %v, want 0", pieces, bodies)
 		}
 		tx.Discard()
 	}

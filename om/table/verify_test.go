@@ -20,13 +20,17 @@ func TestVerifyRewritesATableThatDiffersOnTheDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	if err := db.Verify(db.Files()...); err != nil || db.Rewritten() != 0 {
-		t.Fatalf("nothing is damaged yet: %v, %d", err, db.Rewritten())
+	if err := db.Verify(db.Files()...); err != nil {
+		t.Fatalf("nothing is damaged yet: %v", err)
+	} else if got := db.Rewritten(); got != 0 {
+		t.Fatalf("nothing is damaged yet: rewritten files: got %v, want 0", got)
 	}
 	healthy, damaged := db.readDisk, func(string) ([]byte, error) { return []byte("rot"), nil }
 	db.readDisk, db.sync = damaged, func(string) error { db.readDisk = healthy; return nil }
-	if err := db.Verify(db.Files()...); err != nil || db.Rewritten() != 1 {
-		t.Errorf("damage that a write repairs: %v, %d", err, db.Rewritten())
+	if err := db.Verify(db.Files()...); err != nil {
+		t.Errorf("damage that a write repairs: %v", err)
+	} else if got := db.Rewritten(); got != 1 {
+		t.Errorf("damage that a write repairs: rewritten files: got %v, want 1", got)
 	}
 	db.readDisk, db.sync = damaged, func(string) error { return nil }
 	if err := db.Verify(db.Files()...); !errors.Is(err, ErrCorrupt) {

@@ -62,8 +62,12 @@ func TestReadsDuringAWrite(t *testing.T) {
 		next.ReadAhead(func(view *Txn) { view.Meta("b"); view.Meta("d") })()
 		for _, key := range "abcdefgh" {
 			inView, inUpdate := value(db, string(key)), string(next.Meta(string(key)))
-			if want := model[string(key)]; inView != want || inUpdate != want {
-				rt.Errorf("row %c is %q in a view and %q in the next update, want %q", key, inView, inUpdate, want)
+			want := model[string(key)]
+			if inView != want {
+				rt.Errorf("row %c in a view: got %q, want %q", key, inView, want)
+			}
+			if inUpdate != want {
+				rt.Errorf("row %c in the next update: got %q, want %q", key, inUpdate, want)
 			}
 		}
 		if got := scanned(next); !maps.Equal(got, model) {
@@ -130,7 +134,9 @@ func TestFailedWrite(t *testing.T) {
 	}
 	db = open(t, dir)
 	defer closed(t, db)
-	if index, _ := db.Applied(); index != 1 || value(db, "a") != "old" {
-		t.Errorf("the next start has index %d and %q, so the entry would not be applied again", index, value(db, "a"))
+	if index, _ := db.Applied(); index != 1 {
+		t.Errorf("the next start must apply the entry again: index: got %v, want 1", index)
+	} else if got := value(db, "a"); got != "old" {
+		t.Errorf("the next start must apply the entry again: row a: got %q, want %q", got, "old")
 	}
 }

@@ -32,15 +32,20 @@ func TestRunner(t *testing.T) {
 		go r.Run(ctx, 10*time.Second)
 		after := func(d time.Duration, when string, wantPages uint64, late ...string) {
 			time.Sleep(d)
-			if pages.Load() != wantPages || !slices.Equal(r.Late(), late) {
-				t.Errorf("%s: %d pages, late: %q", when, pages.Load(), r.Late())
+			if got := pages.Load(); got != wantPages {
+				t.Errorf("%v: pages: got %v, want %v", when, got, wantPages)
+			} else if got := r.Late(); !slices.Equal(got, late) {
+				t.Errorf("%v: late tasks: got %q, want %q", when, got, late)
 			}
 		}
 		after(time.Minute+time.Second, "a follower", 0)
 		term.Store(1)
 		after(2*time.Minute, "all pages, at once", 100)
-		if frequent.Load() < 100 || failures.Load() != 2 {
-			t.Errorf("the other task of the lane ran %d times, and the broken one %d", frequent.Load(), failures.Load())
+		if got := frequent.Load(); got < 100 {
+			t.Errorf("runs of the other task of the lane: got %v, want at least 100", got)
+		}
+		if got := failures.Load(); got != 2 {
+			t.Errorf("runs of the broken task: got %v, want 2", got)
 		}
 		after(time.Hour, "an hour later", 100, "broken: 1h2m0s")
 		term.Store(2)

@@ -148,8 +148,11 @@ func TestTwoClocksDisagree(t *testing.T) {
 	if s := w.pass(time.Minute); s.Offset != 0 {
 		t.Errorf("one clock overrules: %s", s)
 	}
-	if r := w.clock.Now(); r.Date.Sub(w.true()) != 0 || r.Earliest.Sub(w.true()) > -day+time.Second {
-		t.Errorf("date %s, earliest %s", r.Date, r.Earliest)
+	r := w.clock.Now()
+	if got := r.Date.Sub(w.true()); got != 0 {
+		t.Errorf("offset of the date: got %v, want 0", got)
+	} else if got := r.Earliest.Sub(w.true()); got > -day+time.Second {
+		t.Errorf("offset of the earliest time: got %v, want at most %v", got, -day+time.Second)
 	}
 }
 
@@ -187,8 +190,10 @@ func TestAloneWithAWrongClockAtTheStart(t *testing.T) {
 	w.start(false, 40*day)
 	w.clock.RecordPastTime(w.true().UnixNano())
 	w.wants("at the start", 40*day, 0, 40*day)
-	if s := w.pass(quietPeriod); s.UnconfirmedDowntime < 39*day || s.String() == Good {
-		t.Errorf("the status does not mention the gap: %s", s)
+	if s := w.pass(quietPeriod); s.UnconfirmedDowntime < 39*day {
+		t.Errorf("unconfirmed downtime: got %v, want at least %v", s.UnconfirmedDowntime, 39*day)
+	} else if s.String() == Good {
+		t.Errorf("got the status %s, want it to mention the gap", s)
 	}
 	w.wants("after an hour", 40*day, 0, 40*day)
 	w.pass(10 * time.Hour)

@@ -76,11 +76,15 @@ func TestClearAbove(t *testing.T) {
 		return New(&DeleteKeys{Keys: []*KeyToDelete{{Key: "a"}, {Key: "b", VersionId: version}}})
 	}
 	req := request("v")
-	if name := next.ClearAbove(req.ProtoReflect(), next.Level()); name != "" || !proto.Equal(req, request("v")) {
-		t.Errorf("at the highest level %q is removed, and %v is left", name, req)
+	if name := next.ClearAbove(req.ProtoReflect(), next.Level()); name != "" {
+		t.Errorf("at the highest level: removed field: got %q, want none", name)
+	} else if !proto.Equal(req, request("v")) {
+		t.Errorf("at the highest level: request: got %v, want %v", req, request("v"))
 	}
-	if name := next.ClearAbove(req.ProtoReflect(), FeatureLevel); name != "version_id" || !proto.Equal(req, request("")) {
-		t.Errorf("at the level before, %q is removed, and %v is left", name, req)
+	if name := next.ClearAbove(req.ProtoReflect(), FeatureLevel); name != "version_id" {
+		t.Errorf("at the level before: removed field: got %q, want %q", name, "version_id")
+	} else if !proto.Equal(req, request("")) {
+		t.Errorf("at the level before: request: got %v, want %v", req, request(""))
 	}
 }
 

@@ -11,8 +11,8 @@ func TestEveryRequestTypeDeclaresItsKind(t *testing.T) {
 			t.Errorf("%v: repeatable is for requests of kind LEADER", typ)
 		}
 	}
-	if (&Request{}).Operation().GetKind() != Operation_UNKNOWN {
-		t.Error("a request without an operation has a kind")
+	if got := (&Request{}).Operation().GetKind(); got != Operation_UNKNOWN {
+		t.Errorf("kind of a request without an operation: got %v, want UNKNOWN", got)
 	}
 }
 
@@ -31,8 +31,10 @@ func TestNew(t *testing.T) {
 	for i := range fields.Len() {
 		field := fields.Get(i)
 		op := (&Request{}).ProtoReflect().NewField(field).Message().Interface()
-		if req := New(op).ProtoReflect(); !req.Has(field) || req.Get(field).Message().Interface() != op {
-			t.Errorf("%s: got %v", field.Name(), req.Interface())
+		if req := New(op).ProtoReflect(); !req.Has(field) {
+			t.Errorf("%v: got %v, want the field to be set", field.Name(), req.Interface())
+		} else if got := req.Get(field).Message().Interface(); got != op {
+			t.Errorf("%v: operation: got %p, want %p", field.Name(), got, op)
 		}
 	}
 }

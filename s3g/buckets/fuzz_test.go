@@ -43,8 +43,11 @@ func FuzzLifecycle(f *testing.F) {
 			t.Fatal(err)
 		}
 		again, err := read(s3xml.Marshal(lifecycleDocument(kept)))
-		if err != nil || !proto.Equal(c, again) {
-			t.Fatalf("%+v became %+v, %v", c, again, err)
+		if err != nil {
+			t.Fatalf("reading %+v again: %v", c, err)
+		}
+		if !proto.Equal(c, again) {
+			t.Fatalf("written and read: got %+v, want %+v", again, c)
 		}
 	})
 }
@@ -78,8 +81,11 @@ func FuzzNotification(f *testing.F) {
 			t.Fatal(err)
 		}
 		again, err := read(s3xml.Marshal(notificationDocument(kept)))
-		if err != nil || !proto.Equal(c, again) {
-			t.Fatalf("%+v became %+v, %v", c, again, err)
+		if err != nil {
+			t.Fatalf("reading %+v again: %v", c, err)
+		}
+		if !proto.Equal(c, again) {
+			t.Fatalf("written and read: got %+v, want %+v", again, c)
 		}
 	})
 }

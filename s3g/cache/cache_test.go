@@ -32,8 +32,10 @@ func TestDocumentsOfRecoveredStore(t *testing.T) {
 	for _, document := range []client.Document{{Content: []byte("public"), Index: 1000}, {Content: []byte("private"), Index: 900}} {
 		store.document = document
 		got, _, err := d.Of(t.Context(), client.Bucket{ID: 1, Documents: map[string]uint64{"policy": document.Index}})
-		if err != nil || got != string(document.Content) {
-			t.Errorf("%q, %v, want %q", got, err, document.Content)
+		if err != nil {
+			t.Error(err)
+		} else if got != string(document.Content) {
+			t.Errorf("got %v, want %v", got, document.Content)
 		}
 	}
 }
@@ -127,8 +129,10 @@ func TestUsersOutdated(t *testing.T) {
 		if got := l.EvictUnlessFresh("alice"); got != step.outdated {
 			t.Errorf("step %d: outdated %v", i, got)
 		}
-		if got, err := l.Get(t.Context(), "alice"); got != step.want || err != nil {
-			t.Errorf("step %d: %q, %v", i, got, err)
+		if got, err := l.Get(t.Context(), "alice"); err != nil {
+			t.Errorf("step %d: %v", i, err)
+		} else if got != step.want {
+			t.Errorf("step %d: got %v, want %v", i, got, step.want)
 		}
 		a.secrets["alice"] = "two"
 	}
@@ -148,8 +152,10 @@ func TestUsersTogether(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 20 {
 		wg.Go(func() {
-			if got, err := l.Get(t.Context(), "alice"); got != "one" || err != nil {
-				t.Errorf("%q, %v", got, err)
+			if got, err := l.Get(t.Context(), "alice"); err != nil {
+				t.Error(err)
+			} else if got != "one" {
+				t.Errorf("got %q, want %q", got, "one")
 			}
 		})
 	}

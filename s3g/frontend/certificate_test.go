@@ -30,8 +30,10 @@ func TestCertificateExpiryIsLoggedOnce(t *testing.T) {
 		for range 3 {
 			c.checkExpiry()
 		}
-		if got := out.String(); strings.Count(got, "\n") != min(len(step.want), 1) || !strings.Contains(got, step.want) {
-			t.Errorf("%v from the start: want one line with %q, got %q", step.at, step.want, got)
+		if got := out.String(); strings.Count(got, "\n") != min(len(step.want), 1) {
+			t.Errorf("%v from the start: log = %q, want %d lines", step.at, got, min(len(step.want), 1))
+		} else if !strings.Contains(got, step.want) {
+			t.Errorf("%v from the start: log = %q, want it to contain %q", step.at, got, step.want)
 		}
 	}
 }

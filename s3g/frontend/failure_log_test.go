@@ -21,17 +21,26 @@ func TestFailureLog(t *testing.T) {
 		}
 		return lines
 	}
-	if n := flood(); n != maxLogLines || out.Len() > 0 {
-		t.Errorf("first period: %d lines, %s", n, &out)
+	if n := flood(); n != maxLogLines {
+		t.Errorf("first period: lines = %v, want %v", n, maxLogLines)
+	}
+	if out.Len() > 0 {
+		t.Errorf("first period: log = %q, want it empty", &out)
 	}
 	now = now.Add(logPeriod)
-	if n := flood(); n != maxLogLines || strings.Count(out.String(), `"omitted":200`) != 1 {
-		t.Errorf("second period: %d lines, %s", n, &out)
+	if n := flood(); n != maxLogLines {
+		t.Errorf("second period: lines = %v, want %v", n, maxLogLines)
+	}
+	if strings.Count(out.String(), `"omitted":200`) != 1 {
+		t.Errorf("second period: log = %q, want one report of 200 omitted lines", &out)
 	}
 	now = now.Add(logPeriod)
 	f.Report(now, log) // nothing fails any more
 	f.Report(now.Add(logPeriod), log)
-	if strings.Count(out.String(), `"omitted":200`) != 2 || strings.Count(out.String(), "\n") != 2 {
-		t.Errorf("afterwards: %s", &out)
+	if strings.Count(out.String(), `"omitted":200`) != 2 {
+		t.Errorf("afterwards: log = %q, want two reports of 200 omitted lines", &out)
+	}
+	if strings.Count(out.String(), "\n") != 2 {
+		t.Errorf("afterwards: log = %q, want two lines", &out)
 	}
 }

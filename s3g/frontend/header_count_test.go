@@ -14,8 +14,12 @@ func TestLinesBehindARequestArriveInSmallPortions(t *testing.T) {
 	var received []byte
 	for len(received) < len(sent) {
 		n, err := f.read(client, buffer)
-		if lines := bytes.Count(buffer[:n], []byte("\n")); err != nil || lines > readAheadLines {
-			t.Fatalf("read %d lines at once: %v", lines, err)
+		lines := bytes.Count(buffer[:n], []byte("\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if lines > readAheadLines {
+			t.Fatalf("lines read at once = %v, want at most %v", lines, readAheadLines)
 		}
 		received = append(received, buffer[:n]...)
 	}

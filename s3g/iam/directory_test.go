@@ -20,8 +20,10 @@ func (slowStore) IAM(ctx context.Context, _ uint64) (client.IAMChanges, error) {
 
 func TestRequestWithoutUsableStateWaitsForSlowOM(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if s, err := NewDirectory(slowStore{}, time.Now).State(t.Context(), 0); err != nil || s.version != 1 {
-			t.Errorf("got version %d, %v", s.version, err)
+		if s, err := NewDirectory(slowStore{}, time.Now).State(t.Context(), 0); err != nil {
+			t.Error(err)
+		} else if s.version != 1 {
+			t.Errorf("version = %v, want 1", s.version)
 		}
 	})
 }

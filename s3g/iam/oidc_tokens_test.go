@@ -79,8 +79,10 @@ func TestHangingProvider(t *testing.T) {
 		wg.Wait()
 		began := time.Now()
 		fetch()
-		if took := time.Since(began); took > 0 || fetches != 1 {
-			t.Errorf("%d requests to the provider, the last one took %v", fetches, took)
+		if took := time.Since(began); took > 0 {
+			t.Errorf("the last fetch took %v, want no wait", took)
+		} else if fetches != 1 {
+			t.Errorf("requests to the provider = %v, want 1", fetches)
 		}
 	})
 }
@@ -88,16 +90,20 @@ func TestHangingProvider(t *testing.T) {
 func TestClaims(t *testing.T) {
 	p := &Provider{Name: "id.example.com"}
 	got := p.claimKeys(map[string]any{"sub": "carol", "SUB": "admin", "EMAIL": "admin@example.com"})
-	if len(got) != 2 || got["id.example.com:sub"][0] != "carol" {
-		t.Errorf("%v", got)
+	if len(got) != 2 {
+		t.Errorf("got the claims %v, want 2", got)
+	} else if got["id.example.com:sub"][0] != "carol" {
+		t.Errorf("sub = %q, want %q", got["id.example.com:sub"][0], "carol")
 	}
 	tags, err := tagsOf(map[string]any{
 		tagsClaim:                          map[string]any{"principal_tags": map[string]any{"team": []any{"red"}}},
 		tagsClaim + "/principal_tags/site": "north",
 		"principal_tags":                   map[string]any{"x": "y"},
 	})
-	if want := []Tag{{"site", "north"}, {"team", "red"}}; err != nil || !slices.Equal(tags, want) {
-		t.Errorf("%v %v", tags, err)
+	if want := []Tag{{"site", "north"}, {"team", "red"}}; err != nil {
+		t.Error(err)
+	} else if !slices.Equal(tags, want) {
+		t.Errorf("got %+v, want %+v", tags, want)
 	}
 	if _, err := tagsOf(map[string]any{tagsClaim + "/principal_tags/team": []any{"red", "blue"}}); err == nil {
 		t.Error("a tag with two values is accepted")

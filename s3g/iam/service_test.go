@@ -56,8 +56,10 @@ func TestNamesOfBuiltInPolicies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p := state.PolicyNamed("readonly"); p.aws || state.Policies()["readonly"] != p {
-		t.Errorf("readonly is %s", p.ARN())
+	if p := state.PolicyNamed("readonly"); p.aws {
+		t.Errorf("readonly is %s, want the stored policy, not that of AWS", p.ARN())
+	} else if got := state.Policies()["readonly"]; got != p {
+		t.Errorf("readonly among all policies = %v, want %v", got, p)
 	}
 }
 
@@ -69,8 +71,11 @@ func TestOwnAccessKeysWithoutName(t *testing.T) {
 		s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{RootAccessKey: "admin"}, nil)
 		status, body := serve(t, s, who, "CreateAccessKey")
 		id := element(body, "AccessKeyId")
-		if status != 200 || id == "" {
-			t.Fatalf("%s: %d %s", name, status, body)
+		if status != 200 {
+			t.Fatalf("%s: status = %v, want 200: %s", name, status, body)
+		}
+		if id == "" {
+			t.Fatalf("%s: body = %q, want an AccessKeyId", name, body)
 		}
 		if _, body := serve(t, s, who, "ListAccessKeys"); !strings.Contains(body, id) {
 			t.Errorf("%s: %s", name, body)

@@ -95,8 +95,10 @@ func TestTagsNeedPermission(t *testing.T) {
 		{"GetFederationToken", "Name", "new"},
 	} {
 		if status, body := serve(t, s, who, append(form, "Tags.member.1.Key", "team", "Tags.member.1.Value",
-			"blue")...); status != 403 || !strings.Contains(body, ":Tag") {
-			t.Errorf("%s with a tag: %d %s", form[0], status, body)
+			"blue")...); status != 403 {
+			t.Errorf("%s with a tag: status = %v, want 403: %s", form[0], status, body)
+		} else if !strings.Contains(body, ":Tag") {
+			t.Errorf("%s with a tag: body = %q, want it to contain :Tag", form[0], body)
 		}
 		if status, body := serve(t, s, who, form...); status != 200 {
 			t.Errorf("%s: %d %s", form[0], status, body)
@@ -191,12 +193,18 @@ func TestAdditionalKeysOfRootEndWithThePassword(t *testing.T) {
 		Name: "user/admin", Content: []byte(`{"Name":"admin","Path":"/","ID":"A","OfRoot":true}`),
 		Keys: []client.AccessKey{{ID: "trusted"}, {ID: "thiefs"}},
 	}
-	if err := start("leaked").RecordSecrets(t.Context()); err != nil || !works(start("leaked"), "trusted") {
-		t.Fatalf("a restart ends the keys: %v", err)
+	if err := start("leaked").RecordSecrets(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if !works(start("leaked"), "trusted") {
+		t.Fatal("a restart ends the keys")
 	}
 	s := start("another")
-	if err := s.RecordSecrets(t.Context()); err != nil || works(s, "trusted") {
-		t.Fatalf("the key has not ended: %v", err)
+	if err := s.RecordSecrets(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if works(s, "trusted") {
+		t.Fatal("the key has not ended")
 	}
 	want := []RootKey{{"thiefs", "admin", true}, {"trusted", "admin", true}}
 	if got := s.dir.state.Load().RootKeys(); !slices.Equal(got, want) {
@@ -209,8 +217,10 @@ func TestAdditionalKeysOfRootEndWithThePassword(t *testing.T) {
 	if err := notRestarted.SaveUses(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if s = start("another"); !works(s, "trusted") || works(s, "thiefs") {
-		t.Error("activating one key does not activate exactly that key")
+	if s = start("another"); !works(s, "trusted") {
+		t.Error("the activated key does not work")
+	} else if works(s, "thiefs") {
+		t.Error("activating one key has also activated the thief's")
 	}
 	want[1].Ended = false
 	if got := s.dir.state.Load().RootKeys(); !slices.Equal(got, want) {

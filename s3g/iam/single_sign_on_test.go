@@ -82,8 +82,10 @@ func TestFloodOfCodesDoesNotBlockOthers(t *testing.T) {
 		}
 		synctest.Wait()
 		_, err := v.redeem(t.Context(), p, netip.MustParseAddr("192.0.2.1"), Code{})
-		if err != nil || codes.Load() > 3*redeemRate {
-			t.Errorf("after %d codes: error %v", codes.Load(), err)
+		if err != nil {
+			t.Errorf("after %d codes: %v", codes.Load(), err)
+		} else if codes.Load() > 3*redeemRate {
+			t.Errorf("codes redeemed = %v, want at most %v", codes.Load(), 3*redeemRate)
 		}
 	})
 }
@@ -167,7 +169,9 @@ func TestImportedPolicyNarrowsEarlierSessions(t *testing.T) {
 	s := stateWithPolicy(t, "readonly", authz.MinIOVersion,
 		`{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::homes/public"}`)
 	session := &token{Attached: []string{awsPolicies()["readonly"].ARN()}}
-	if !mayRead(s, session, "public") || mayRead(s, session, "private") {
-		t.Error("the session does not have the rights of the imported policy")
+	if !mayRead(s, session, "public") {
+		t.Error("the session may not read public, which the imported policy allows")
+	} else if mayRead(s, session, "private") {
+		t.Error("the session may read private, which the imported policy does not allow")
 	}
 }

@@ -151,8 +151,11 @@ func FuzzDeny(f *testing.F) {
 		a := try(t, initial, operation, parameter, value)
 		for _, name := range guarded {
 			before, after := initial.documents[name], a.store.documents[name]
-			if !bytes.Equal(before.Content, after.Content) || len(before.Keys) != len(after.Keys) {
-				t.Errorf("%s with %s=%q changes %s", operation, parameter, value, name)
+			if !bytes.Equal(before.Content, after.Content) {
+				t.Errorf("%s with %s=%q changes %s: got %s, want %s", operation, parameter, value, name, after.Content, before.Content)
+			}
+			if len(before.Keys) != len(after.Keys) {
+				t.Errorf("%s with %s=%q changes %s: got %d keys, want %d", operation, parameter, value, name, len(after.Keys), len(before.Keys))
 			}
 		}
 		body := a.answer.Body.String()

@@ -92,14 +92,18 @@ func FuzzListing(f *testing.F) {
 		hr := httptest.NewRequest("GET", "/bucket", nil)
 		l, err := (&Service{Access: new(access.Control)}).parseListing(&request.Request{Request: hr, Bucket: "bucket", Query: q}, new(request.Resource))
 		if err == nil && (l.Limit < 0 || l.Limit > request.MaxListKeys) {
-			t.Fatalf("%q: limit %d", raw, l.Limit)
+			t.Fatalf("%q: limit = %v, want 0 to %v", raw, l.Limit, request.MaxListKeys)
 		}
 		if after, err := decodeToken(q.Get("continuation-token")); err == nil && encodeToken(after) == "" {
 			t.Fatalf("encodeToken(%q) is empty, want a token", after)
 		}
 		if name := q.Get("prefix"); name != "" {
-			if back, err := url.PathUnescape(request.URLName(name)); back != name || err != nil {
-				t.Fatalf("%q is encoded as %q", name, request.URLName(name))
+			back, err := url.PathUnescape(request.URLName(name))
+			if err != nil {
+				t.Fatalf("%q is encoded as %q: %v", name, request.URLName(name), err)
+			}
+			if back != name {
+				t.Fatalf("%q is encoded as %q: decoded name = %q, want %q", name, request.URLName(name), back, name)
 			}
 		}
 	})

@@ -18,8 +18,11 @@ func TestOnlyTheRangeOfAPartIsShared(t *testing.T) {
 		if ok {
 			part, ok = new(Service).sharablePart(src, original, &client.Upload{})
 		}
-		if part.ETag != want || ok != (want != "") {
-			t.Errorf("the range %v: part %q, %t; want %q", asked, part.ETag, ok, want)
+		if part.ETag != want {
+			t.Errorf("the range %v: ETag = %q, want %q", asked, part.ETag, want)
+		}
+		if ok != (want != "") {
+			t.Errorf("the range %v: sharable = %v, want %v", asked, ok, want != "")
 		}
 	}
 }

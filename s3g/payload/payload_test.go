@@ -166,8 +166,10 @@ func TestComputed(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			_, s, err := readAll(t, request(strings.NewReader(hello), 5, tt.headers...), tt.o)
-			if got := fmt.Sprint(s.Checksums); err != nil || got != tt.want {
-				t.Errorf("got %s, %v; want %s", got, err, tt.want)
+			if got := fmt.Sprint(s.Checksums); err != nil {
+				t.Error(err)
+			} else if got != tt.want {
+				t.Errorf("got %v, want %v", got, tt.want)
 			}
 		})
 	}
@@ -251,14 +253,19 @@ func TestChunked(t *testing.T) {
 					}
 					return
 				}
-				if err != nil || string(got) != tt.want {
-					t.Fatalf("got %q, %v; want %q", got, err, tt.want)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if string(got) != tt.want {
+					t.Fatalf("got %q, want %q", got, tt.want)
 				}
 				if (tt.trailer != "") != (len(digests.Checksums) == 1) {
 					t.Errorf("checksums %v", digests.Checksums)
 				}
-				if n, err := body.Read(make([]byte, 1)); n != 0 || err != io.EOF {
-					t.Errorf("bytes left in the HTTP body")
+				if n, err := body.Read(make([]byte, 1)); n != 0 {
+					t.Errorf("after the end of the HTTP body: bytes read = %v, want 0", n)
+				} else if err != io.EOF {
+					t.Errorf("after the end of the HTTP body: error = %v, want %v", err, io.EOF)
 				}
 			})
 		}
@@ -378,8 +385,12 @@ func TestSealedTooSoon(t *testing.T) {
 	}
 	if _, err := b.Digests(); err == nil && code(err) != "InternalError" {
 		// The last Read may have met the end already.
-		if n, rerr := b.Read(make([]byte, 1)); n != 0 || rerr != io.EOF {
-			t.Errorf("digests before the end")
+		n, rerr := b.Read(make([]byte, 1))
+		if n != 0 {
+			t.Errorf("digests before the end: bytes read = %v, want 0", n)
+		}
+		if rerr != io.EOF {
+			t.Errorf("digests before the end: error = %v, want %v", rerr, io.EOF)
 		}
 	}
 	b.Close()
@@ -413,8 +424,10 @@ func TestDigest(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, err := b.Digests()
-	if got := fmt.Sprint(s); err != nil || got != "{5 5d41402abc4b2a76b9719d911017c592 [{CRC32 NhCmhg==}]}" {
-		t.Errorf("%s, %v", got, err)
+	if got := fmt.Sprint(s); err != nil {
+		t.Error(err)
+	} else if got != "{5 5d41402abc4b2a76b9719d911017c592 [{CRC32 NhCmhg==}]}" {
+		t.Errorf("got %q, want %q", got, "{5 5d41402abc4b2a76b9719d911017c592 [{CRC32 NhCmhg==}]}")
 	}
 	short := payload.Digest(strings.NewReader(hello), 6, "")
 	defer short.Close()
@@ -499,18 +512,24 @@ func TestReadShared(t *testing.T) {
 			})
 			got = append(got, buf.mem[:n]...)
 		}
-		if err != io.EOF || !bytes.Equal(got, data) {
-			t.Errorf("%d bytes, %v", len(got), err)
+		if err != io.EOF {
+			t.Errorf("error = %v, want %v", err, io.EOF)
+		} else if !bytes.Equal(got, data) {
+			t.Errorf("got %d bytes that differ from the %d wanted", len(got), len(data))
 		}
 		digests, err := b.Digests()
-		if code(err) != want || want == "" && digests.MD5 != hex.EncodeToString(sum[:]) {
-			t.Errorf("digests %+v, %v; want %q", digests, err, want)
+		if code(err) != want {
+			t.Errorf("error = %v, want the code %q", err, want)
+		} else if want == "" && digests.MD5 != hex.EncodeToString(sum[:]) {
+			t.Errorf("digests.MD5 = %v, want %v", digests.MD5, hex.EncodeToString(sum[:]))
 		}
 		if _, again := b.Digests(); code(again) != want {
 			t.Errorf("asked again: %v", again)
 		}
-		if n, err := b.Read(make([]byte, 1)); n > 0 || want != "" && code(err) != want {
-			t.Errorf("read behind the end: %d, %v", n, err)
+		if n, err := b.Read(make([]byte, 1)); n > 0 {
+			t.Errorf("read behind the end: bytes read = %v, want 0", n)
+		} else if want != "" && code(err) != want {
+			t.Errorf("read behind the end: error = %v, want the code %q", err, want)
 		}
 		if err := b.Close(); err != nil {
 			t.Error(err)
@@ -536,8 +555,10 @@ func TestSmallReadsAreHashedTogether(t *testing.T) {
 		t.Errorf("holds = %v, want 1", holds)
 	}
 	sum := md5.Sum(data)
-	if digests, err := b.Digests(); err != nil || digests.MD5 != hex.EncodeToString(sum[:]) {
-		t.Errorf("digests %+v, %v", digests, err)
+	if digests, err := b.Digests(); err != nil {
+		t.Error(err)
+	} else if digests.MD5 != hex.EncodeToString(sum[:]) {
+		t.Errorf("digests.MD5 = %v, want %v", digests.MD5, hex.EncodeToString(sum[:]))
 	}
 }
 

@@ -34,8 +34,12 @@ func TestChecksumsOfUploadsArrive(t *testing.T) {
 			}
 			from.settle(0)
 			for key := range uploads {
-				if want, got := from.checksum(key), to.checksum(key); want == "" || got != want {
-					t.Errorf("%s: the copy has the checksum %q, and the original %q", key, got, want)
+				want, got := from.checksum(key), to.checksum(key)
+				if want == "" {
+					t.Errorf("%s: the original has no checksum", key)
+				}
+				if got != want {
+					t.Errorf("%s: checksum of the copy = %q, want %q", key, got, want)
 				}
 			}
 			wantEqual(from, to, true)

@@ -23,7 +23,7 @@ func TestRenamedMetadataIsNamed(t *testing.T) {
 	s.header.Set("X-Amz-Meta-Realm-Id", "2")
 	_, err := s.connect(t).send(t.Context(), s.change)
 	if err == nil || !strings.Contains(err.Error(), "x-amz-meta-realm_id to x-amz-meta-realm-id") {
-		t.Errorf("the error is %v", err)
+		t.Errorf("error = %v, want it to contain %q", err, "x-amz-meta-realm_id to x-amz-meta-realm-id")
 	}
 }
 

@@ -68,8 +68,11 @@ func (s *site) history() (lines []string) {
 
 func wantSameHistory(t *testing.T, source, copies []string) {
 	t.Helper()
-	if len(source) != *versionCount || len(copies) != *versionCount {
-		t.Fatalf("of %d versions, the source has %d and the destination %d", *versionCount, len(source), len(copies))
+	if len(source) != *versionCount {
+		t.Fatalf("the source has %d versions, want %d", len(source), *versionCount)
+	}
+	if len(copies) != *versionCount {
+		t.Fatalf("the destination has %d versions, want %d", len(copies), *versionCount)
 	}
 	for i := range source {
 		if source[i] != copies[i] {

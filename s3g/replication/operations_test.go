@@ -73,8 +73,11 @@ func TestRulesOfAWS(t *testing.T) {
 		t.Fatalf("a good rule: got %s, want no error", good)
 	}
 	got := must(sdk.GetBucketReplication(ctx, &s3.GetBucketReplicationInput{Bucket: aws.String(bucket)}))(t).ReplicationConfiguration
-	if *got.Role != "arn:aws:iam::1:role/any" || *got.Rules[0].Filter.And.Prefix != "a/" {
-		t.Errorf("GET returns %+v", got)
+	if *got.Role != "arn:aws:iam::1:role/any" {
+		t.Errorf("role = %q, want arn:aws:iam::1:role/any", *got.Role)
+	}
+	if *got.Rules[0].Filter.And.Prefix != "a/" {
+		t.Errorf("prefix = %q, want a/", *got.Rules[0].Filter.And.Prefix)
 	}
 
 	from.put("b/elsewhere", "x", public)
@@ -84,8 +87,10 @@ func TestRulesOfAWS(t *testing.T) {
 	id := from.put("a/public", "x", public)
 	from.settle(0)
 	for key, want := range map[string]string{"a/existing": "", "b/elsewhere": "", "a/private": "", "a/later": "COMPLETED", "a/public": "COMPLETED"} {
-		if got := from.status(key); got != want || (len(to.versions(key)) > 0) != (want != "") {
-			t.Errorf("%s has the status %q, and the target has %v", key, got, to.versions(key))
+		if got := from.status(key); got != want {
+			t.Errorf("%s: status = %q, want %q", key, got, want)
+		} else if copies := to.versions(key); (len(copies) > 0) != (want != "") {
+			t.Errorf("%s: the target has %v, want a copy: %t", key, copies, want != "")
 		}
 	}
 	from.remove("a/later", "")
@@ -114,8 +119,10 @@ func wantNoTargets(t *testing.T, address, secret, target string) {
 	for operation, method := range map[string]string{"set-remote-target": "PUT", "list-remote-targets": "GET",
 		"remove-remote-target": "DELETE", "replication/mrf": "GET", "replication/diff": "POST"} {
 		_, err := admin.Send(t.Context(), method, operation, url.Values{"bucket": {bucket}}, nil)
-		if e, ok := errors.AsType[*api.Error](err); !ok || e.Status != http.StatusForbidden {
-			t.Errorf("%s: %v", operation, err)
+		if e, ok := errors.AsType[*api.Error](err); !ok {
+			t.Errorf("%s: error = %v, want an *api.Error", operation, err)
+		} else if e.Status != http.StatusForbidden {
+			t.Errorf("%s: status = %v, want %v", operation, e.Status, http.StatusForbidden)
 		}
 	}
 }

@@ -76,8 +76,10 @@ func TestChangesAreSentAfterOMHasGoneBack(t *testing.T) {
 	b, work := newBacklog(t)
 	work(9)
 	work(1)
-	if len(b.finished) != 2 || len(b.writes) != 2 {
-		t.Errorf("%d changes are finished after %q", len(b.finished), b.writes)
+	if len(b.finished) != 2 {
+		t.Errorf("%d changes are finished, want 2", len(b.finished))
+	} else if len(b.writes) != 2 {
+		t.Errorf("got the writes %v, want 2", b.writes)
 	}
 }
 

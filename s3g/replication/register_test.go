@@ -31,8 +31,10 @@ func TestServerTestsANewTarget(t *testing.T) {
 	address := client.TargetAddress{URL: private.URL, Bucket: bucket, AccessKey: rootKey, Secret: rootSecret}
 	_, err := replication.Register(t.Context(), store, client.S3Bucket(bucket), 0, address)
 	stored := must(store.ListTargets(t.Context(), client.S3Bucket(bucket)))(t)
-	if !strings.Contains(fmt.Sprint(err), "certs/CAs") || len(stored) > 0 {
-		t.Errorf("with an unknown authority: %v, and the targets %v", err, stored)
+	if !strings.Contains(fmt.Sprint(err), "certs/CAs") {
+		t.Errorf("with an unknown authority: error = %v, want it to contain certs/CAs", err)
+	} else if len(stored) > 0 {
+		t.Errorf("with an unknown authority: got the targets %v, want none", stored)
 	}
 
 	folder := t.TempDir()

@@ -61,8 +61,12 @@ func TestBothSitesEndEqual(t *testing.T) {
 			from.change("old/", c.source)
 			from.settle(0)
 			wantEqual(from, to, versions)
-			if old, young := from.status("old/parts"), from.status("new/plain"); old != "COMPLETED" || young != "COMPLETED" {
-				t.Errorf("the statuses are %q and %q", old, young)
+			old, young := from.status("old/parts"), from.status("new/plain")
+			if old != "COMPLETED" {
+				t.Errorf("status of old/parts = %q, want COMPLETED", old)
+			}
+			if young != "COMPLETED" {
+				t.Errorf("status of new/plain = %q, want COMPLETED", young)
 			}
 		})
 	}
@@ -113,8 +117,11 @@ func TestTwoDirections(t *testing.T) {
 			b.settle(0)
 			a.write("", versions)
 			a.settle(0)
-			if back := b.target(); back.Sent+back.Waiting > 0 || b.status("plain") != "REPLICA" {
-				t.Fatalf("%d copies were sent back, and their status is %q", back.Sent+back.Waiting, b.status("plain"))
+			if back := b.target(); back.Sent+back.Waiting > 0 {
+				t.Fatalf("copies sent back = %v, want 0", back.Sent+back.Waiting)
+			}
+			if got := b.status("plain"); got != "REPLICA" {
+				t.Fatalf("status of the copy = %q, want REPLICA", got)
 			}
 			sent := a.target().Sent
 			b.change("", versions)
@@ -162,8 +169,10 @@ func TestOutage(t *testing.T) {
 		jobs := must(standalone.ClientOf(from.store).Status(t.Context()))(t).Jobs
 		return len(jobs) == 1 && jobs[0].Waiting > 0 && strings.Contains(jobs[0].Error, l.url)
 	})
-	if status := from.status("plain"); status != "PENDING" || from.target().Failed > 0 {
-		t.Errorf("%s; %s", status, replication.Summary(from.target()))
+	if status := from.status("plain"); status != "PENDING" {
+		t.Errorf("status = %q, want PENDING", status)
+	} else if target := from.target(); target.Failed > 0 {
+		t.Errorf("%v changes have failed, want none: %s", target.Failed, replication.Summary(target))
 	}
 	check(t, from.store.Close())
 	check(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -194,13 +203,17 @@ func TestFailuresDelayNothingElse(t *testing.T) {
 	from.put("works", "small")
 	from.settle(3)
 	for key, want := range map[string]string{"encrypted": "FAILED", "encrypted parts": "FAILED", "refused": "FAILED", "works": "COMPLETED"} {
-		if got := from.status(key); got != want || (len(to.versions(key)) > 0) != (want == "COMPLETED") {
-			t.Errorf("%s is %s, and the target has %v", key, got, to.versions(key))
+		if got := from.status(key); got != want {
+			t.Errorf("%s: status = %q, want %q", key, got, want)
+		} else if copies := to.versions(key); (len(copies) > 0) != (want == "COMPLETED") {
+			t.Errorf("%s: the target has %v, want a copy: %t", key, copies, want == "COMPLETED")
 		}
 	}
 	status := must(standalone.ClientOf(from.store).Status(t.Context()))(t)
-	if len(status.Problems) == 0 || status.Problems[0].Title != "Replication is incomplete" {
-		t.Errorf("the problems are %+v", status.Problems)
+	if len(status.Problems) == 0 {
+		t.Error("got no problems, want one about replication")
+	} else if status.Problems[0].Title != "Replication is incomplete" {
+		t.Errorf("first problem = %q, want %q", status.Problems[0].Title, "Replication is incomplete")
 	}
 	// A new address starts the sender again, which otherwise tries again after a minute.
 	must(standalone.ClientOf(to.store).SetQuota(t.Context(), client.UsageScope{Bucket: client.S3Bucket(bucket)}, client.QuotaChange{Bytes: new(uint64(0))}))(t)
@@ -223,8 +236,10 @@ func TestNoPlainCopyStays(t *testing.T) {
 			WrappedKey: []byte("key"), Chunk: 1 << 16, Overhead: 16}}))(t)
 	from.put("encrypted", "secret", minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
 	from.settle(2)
-	if len(to.versions("")) > 0 || !strings.Contains(from.target().Failure, "SSE-C") {
-		t.Errorf("%s; the target has %q", replication.Summary(from.target()), to.contents(true))
+	if len(to.versions("")) > 0 {
+		t.Errorf("the target has %q, want nothing", to.contents(true))
+	} else if failure := from.target().Failure; !strings.Contains(failure, "SSE-C") {
+		t.Errorf("failure = %q, want it to name SSE-C", failure)
 	}
 }
 
@@ -320,8 +335,10 @@ func TestLateCopyRevivesNothing(t *testing.T) {
 	from.settle(0)
 	close(g.thaw)
 	<-g.ended
-	if left := to.versions(""); len(left) > 0 || g.sent.Load() {
-		t.Errorf("the target has %v; the gateway has sent a request without its lease: %v", left, g.sent.Load())
+	if left := to.versions(""); len(left) > 0 {
+		t.Errorf("the target has %v, want nothing", left)
+	} else if g.sent.Load() {
+		t.Error("the gateway has sent a request without its lease")
 	}
 }
 
@@ -354,8 +371,10 @@ func TestGovernanceBecomesCompliance(t *testing.T) {
 		check(t, from.s3.PutObjectRetention(t.Context(), bucket, "key", minio.PutObjectRetentionOptions{VersionID: id,
 			Mode: new(minio.Compliance), RetainUntilDate: &until, GovernanceBypass: true}))
 		from.settle(0)
-		if mode, _, err := to.s3.GetObjectRetention(t.Context(), bucket, "key", ""); err != nil || *mode != minio.Compliance {
-			t.Errorf("%v, %v", mode, err)
+		if mode, _, err := to.s3.GetObjectRetention(t.Context(), bucket, "key", ""); err != nil {
+			t.Error(err)
+		} else if *mode != minio.Compliance {
+			t.Errorf("mode = %v, want %v", *mode, minio.Compliance)
 		}
 	})
 }
@@ -396,8 +415,8 @@ func TestTargetWithObjectsOfItsOwn(t *testing.T) {
 		from.settle(0)
 		from.remove("kept", id)
 		from.settle(0)
-		if stat("kept").Size != 2 {
-			t.Error("the deleted version was replaced")
+		if got := stat("kept").Size; got != 2 {
+			t.Errorf("the deleted version was replaced: size = %v, want 2", got)
 		}
 	})
 }
@@ -522,8 +541,12 @@ func TestThirdSiteIsNotUpToDateWithoutReplicas(t *testing.T) {
 	a.replicateTo(b.url)
 	a.put("key", "content")
 	a.settle(0)
-	if got := replication.Summary(b.target()); strings.Contains(got, "up to date") || !strings.Contains(got, "not forwarded") {
-		t.Error(got)
+	got := replication.Summary(b.target())
+	if strings.Contains(got, "up to date") {
+		t.Errorf("summary = %q, want it not to contain %q", got, "up to date")
+	}
+	if !strings.Contains(got, "not forwarded") {
+		t.Errorf("summary = %q, want it to contain %q", got, "not forwarded")
 	}
 }
 
@@ -552,8 +575,10 @@ func TestSecondDirectionSendsNoReplicas(t *testing.T) {
 	a.settle(0)
 	wantEqual(a, b, false)
 	for key, size := range map[string]int64{"key": 5, "parts": 5, "seeded": 5, "imported": 7} {
-		if got := a.versions(key); len(got) != 1 || got[0].Size != size {
-			t.Errorf("%s: %v", key, got)
+		if got := a.versions(key); len(got) != 1 {
+			t.Errorf("%s: got the versions %v, want 1", key, got)
+		} else if got[0].Size != size {
+			t.Errorf("%s: size = %v, want %v", key, got[0].Size, size)
 		}
 	}
 }

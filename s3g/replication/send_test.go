@@ -317,8 +317,11 @@ func TestRetentionOfACopyIsNeverShortened(t *testing.T) {
 		if c.wantYear != "" {
 			want, document = "retention done", c.here+"</Mode><RetainUntilDate>"+c.wantYear
 		}
-		if got := s.outcome(t); got != want || !strings.Contains(s.received, document) {
-			t.Errorf("%+v: %s after\n%s", c, got, s.received)
+		if got := s.outcome(t); got != want {
+			t.Errorf("%+v: outcome = %q, want %q", c, got, want)
+		}
+		if !strings.Contains(s.received, document) {
+			t.Errorf("%+v: requests = %q, want it to contain %q", c, s.received, document)
 		}
 	}
 }
@@ -376,9 +379,10 @@ func TestDigestAndDateOfACopy(t *testing.T) {
 			s.versioned()
 		}
 		s.outcome(t)
-		if !strings.Contains(s.received, "Content-Md5: "+base64.StdEncoding.EncodeToString(sum[:])) ||
-			strings.Contains(s.received, s.object.Modified.UTC().Format(time.RFC3339Nano)) != c.versions {
-			t.Errorf("%+v:\n%s", c, s.received)
+		if !strings.Contains(s.received, "Content-Md5: "+base64.StdEncoding.EncodeToString(sum[:])) {
+			t.Errorf("%+v: want the Content-Md5 %s in\n%s", c, base64.StdEncoding.EncodeToString(sum[:]), s.received)
+		} else if strings.Contains(s.received, s.object.Modified.UTC().Format(time.RFC3339Nano)) != c.versions {
+			t.Errorf("%+v: the date is sent: got %t, want %t\n%s", c, !c.versions, c.versions, s.received)
 		}
 	}
 }

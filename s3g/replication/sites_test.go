@@ -110,8 +110,11 @@ func mcOf(t testing.TB) func(want string, args ...string) {
 		cmd.Env = append(os.Environ(), "MC_CONFIG_DIR="+home)
 		out, err := cmd.CombinedOutput()
 		t.Logf("mc %s\n%s", strings.Join(args, " "), out)
-		if (err != nil) != (want == "asynchronous") || !strings.Contains(string(out), want) {
-			t.Fatalf("%v; want %q", err, want)
+		if (err != nil) != (want == "asynchronous") {
+			t.Fatalf("error = %v, want an error: %t", err, want == "asynchronous")
+		}
+		if !strings.Contains(string(out), want) {
+			t.Fatalf("output = %q, want it to contain %q", out, want)
 		}
 	}
 }
@@ -209,7 +212,11 @@ func (s *site) contents(versions bool) (lines []string) {
 
 func wantEqual(a, b *site, versions bool) {
 	a.t.Helper()
-	if x, y := a.contents(versions), b.contents(versions); len(x) == 0 || !slices.Equal(x, y) {
+	x, y := a.contents(versions), b.contents(versions)
+	if len(x) == 0 {
+		a.t.Fatal("the first site is empty, want objects to compare")
+	}
+	if !slices.Equal(x, y) {
 		a.t.Fatalf("one site has\n%s\nand the other\n%s", strings.Join(x, "\n"), strings.Join(y, "\n"))
 	}
 }

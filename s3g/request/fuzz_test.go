@@ -73,11 +73,19 @@ func FuzzLockHeaders(f *testing.F) {
 		if HeaderLock(&Request{Request: hr, Start: now}, &p) != nil {
 			return
 		}
-		if p.LegalHold != (hold == HoldOn) || (p.Retention == nil) != (mode == "" && until == "") {
-			t.Fatalf("%q %q %q: %+v", mode, until, hold, p)
+		if p.LegalHold != (hold == HoldOn) {
+			t.Fatalf("%q %q %q: p.LegalHold = %v, want %v", mode, until, hold, p.LegalHold, hold == HoldOn)
 		}
-		if p.Retention != nil && (!IsRetentionMode(p.Retention.Mode) || !p.Retention.Until.After(now)) {
-			t.Fatalf("%q %q: %+v", mode, until, p.Retention)
+		if (p.Retention == nil) != (mode == "" && until == "") {
+			t.Fatalf("%q %q %q: retention = %+v, want one exactly if a mode or a date is given", mode, until, hold, p.Retention)
+		}
+		if p.Retention != nil {
+			if !IsRetentionMode(p.Retention.Mode) {
+				t.Fatalf("%q %q: mode = %q, want a retention mode", mode, until, p.Retention.Mode)
+			}
+			if !p.Retention.Until.After(now) {
+				t.Fatalf("%q %q: retained until %v, want after %v", mode, until, p.Retention.Until, now)
+			}
 		}
 	})
 }
@@ -122,7 +130,7 @@ func TestSplitPath(t *testing.T) {
 		b, k, err := SplitPath(tc.path)
 		if tc.code != "" {
 			if err == nil || !strings.HasPrefix(err.Error(), tc.code) {
-				t.Errorf("%.40q: %v, want %s", tc.path, err, tc.code)
+				t.Errorf("%.40q: error = %v, want it to start with %q", tc.path, err, tc.code)
 			}
 			continue
 		}

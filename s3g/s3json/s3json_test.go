@@ -20,8 +20,10 @@ func TestOnlyDenseDocumentsAreRefused(t *testing.T) {
 	} {
 		var list []any
 		err := Unmarshal([]byte("["+strings.Repeat(test.value+",", test.count-1)+test.value+"]"), &list)
-		if (err == nil) != test.valid || (len(list) == test.count) != test.valid {
-			t.Errorf("%d times %s: %d values, %v", test.count, test.value, len(list), err)
+		if (err == nil) != test.valid {
+			t.Errorf("%d times %s: error = %v, want valid: %t", test.count, test.value, err, test.valid)
+		} else if (len(list) == test.count) != test.valid {
+			t.Errorf("%d times %s: got %d values, want all of them: %t", test.count, test.value, len(list), test.valid)
 		}
 	}
 }

@@ -88,8 +88,10 @@ func TestMemoryIsInProportionToTheDocument(t *testing.T) {
 			return test.into
 		})
 		t.Logf("%s: %d bytes for a document of %d", name, used, len(body))
-		if (err == nil) != test.valid || used > 16*size {
-			t.Errorf("%s: %d bytes of memory, and the error %.200v", name, used, err)
+		if (err == nil) != test.valid {
+			t.Errorf("%s: error = %.200v, want valid: %t", name, err, test.valid)
+		} else if used > 16*size {
+			t.Errorf("%s: bytes of memory = %v, want at most %v", name, used, 16*size)
 		}
 	}
 }

@@ -290,8 +290,10 @@ func TestDecode(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || len(v.Parts) != tt.parts {
-				t.Errorf("got %+v, %v", v, err)
+			if err != nil {
+				t.Error(err)
+			} else if len(v.Parts) != tt.parts {
+				t.Errorf("got the parts %v, want %v", v.Parts, tt.parts)
 			}
 		})
 	}
@@ -316,8 +318,10 @@ func TestDecodeRequests(t *testing.T) {
 	}
 	var c s3xml.CreateBucketConfiguration
 	err = s3xml.Unmarshal([]byte("<CreateBucketConfiguration"+ns+"><LocationConstraint>eu</LocationConstraint></CreateBucketConfiguration>"), &c)
-	if err != nil || c.LocationConstraint != "eu" {
-		t.Errorf("create: %+v, %v", c, err)
+	if err != nil {
+		t.Errorf("create: %v", err)
+	} else if c.LocationConstraint != "eu" {
+		t.Errorf("create: c.LocationConstraint = %q, want %q", c.LocationConstraint, "eu")
 	}
 	for _, n := range []string{"", ns, ` xmlns="http://doc.s3.amazonaws.com/2006-03-01"`} {
 		var tags s3xml.Tagging
@@ -391,8 +395,11 @@ func FuzzEscape(f *testing.F) {
 			return
 		}
 		var back s3xml.LocationConstraint
-		if err := s3xml.Unmarshal(doc, &back); err != nil || back.Value != s {
-			t.Fatalf("%q came back as %q, %v", s, back.Value, err)
+		if err := s3xml.Unmarshal(doc, &back); err != nil {
+			t.Fatalf("%q: %v", s, err)
+		}
+		if back.Value != s {
+			t.Fatalf("value read back = %q, want %q", back.Value, s)
 		}
 	})
 }
@@ -424,8 +431,10 @@ func TestLongList(t *testing.T) {
 		}
 		var tagging s3xml.TaggingRequest
 		err = s3xml.Unmarshal([]byte("<Tagging><TagSet>"+strings.Repeat("<Tag><Key>a</Key></Tag>", n)+"</TagSet></Tagging>"), &tagging)
-		if (err == nil) != ok || ok && len(tagging.TagSet.Tags) != n {
-			t.Errorf("%d tags: %.100v, %v", n, tagging.TagSet, err)
+		if (err == nil) != ok {
+			t.Errorf("%d tags: error = %v, want valid: %t", n, err, ok)
+		} else if ok && len(tagging.TagSet.Tags) != n {
+			t.Errorf("%d tags: got %d tags, want all", n, len(tagging.TagSet.Tags))
 		}
 	}
 }

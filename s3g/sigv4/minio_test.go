@@ -62,8 +62,10 @@ func TestAgainstMinio(t *testing.T) {
 				return io.ReadAll(b)
 			}
 			got, err := open(body, "secret")
-			if err != nil || !bytes.Equal(got, data) {
+			if err != nil {
 				t.Errorf("%d bytes, trailing %v: %v", size, trailing, err)
+			} else if !bytes.Equal(got, data) {
+				t.Errorf("%d bytes, trailing %v: got %d bytes that differ from the %d wanted", size, trailing, len(got), len(data))
 			}
 			if _, err := open(body, "other"); code(err) != "SignatureDoesNotMatch" {
 				t.Errorf("%d bytes, trailing %v, other secret: %v", size, trailing, err)

@@ -97,8 +97,11 @@ func TestParseHeader(t *testing.T) {
 				r.Header.Set("X-Amz-Date", tt.date)
 			}
 			a, err := sigv4.Parse(r, now)
-			if code(err) != tt.want || tt.text != "" && !strings.Contains(err.Error(), tt.text) {
-				t.Fatalf("got %v, want %s %s", err, tt.want, tt.text)
+			if code(err) != tt.want {
+				t.Fatalf("error = %v, want the code %q", err, tt.want)
+			}
+			if tt.text != "" && !strings.Contains(err.Error(), tt.text) {
+				t.Fatalf("error = %v, want it to contain %q", err, tt.text)
 			}
 			if err != nil {
 				return
@@ -118,8 +121,10 @@ func TestParseHeader(t *testing.T) {
 
 func TestParseNeedsContentHash(t *testing.T) {
 	_, err := sigv4.Parse(request("/b/k", "Authorization", v4(credential), "X-Amz-Date", amzDate), now)
-	if code(err) != "InvalidRequest" || !strings.Contains(err.Error(), "x-amz-content-sha256") {
-		t.Errorf("got %v", err)
+	if code(err) != "InvalidRequest" {
+		t.Errorf("error = %v, want the code InvalidRequest", err)
+	} else if !strings.Contains(err.Error(), "x-amz-content-sha256") {
+		t.Errorf("error = %v, want it to contain x-amz-content-sha256", err)
 	}
 }
 
@@ -226,8 +231,11 @@ func TestParseQueryV4(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			a, err := sigv4.Parse(request(presigned(tt.replace...)), now)
-			if code(err) != tt.want || tt.text != "" && !strings.Contains(err.Error(), tt.text) {
-				t.Fatalf("got %v, want %s %s", err, tt.want, tt.text)
+			if code(err) != tt.want {
+				t.Fatalf("error = %v, want the code %q", err, tt.want)
+			}
+			if tt.text != "" && !strings.Contains(err.Error(), tt.text) {
+				t.Fatalf("error = %v, want it to contain %q", err, tt.text)
 			}
 			if err != nil {
 				return
@@ -256,11 +264,18 @@ func TestParseQueryV2(t *testing.T) {
 	}
 	for _, tt := range tests {
 		a, err := sigv4.Parse(request("/b/k?"+tt.query), now)
-		if code(err) != tt.want || tt.text != "" && !strings.Contains(err.Error(), tt.text) {
-			t.Errorf("%s: got %v, want %s %s", tt.query, err, tt.want, tt.text)
+		if code(err) != tt.want {
+			t.Errorf("%s: error = %v, want the code %q", tt.query, err, tt.want)
+		} else if tt.text != "" && !strings.Contains(err.Error(), tt.text) {
+			t.Errorf("%s: error = %v, want it to contain %q", tt.query, err, tt.text)
 		}
-		if err == nil && (a.Kind != sigv4.QueryV2 || a.AccessKey != "AKID") {
-			t.Errorf("%s: got %+v", tt.query, a)
+		if err == nil {
+			if a.Kind != sigv4.QueryV2 {
+				t.Errorf("%s: a.Kind = %v, want %v", tt.query, a.Kind, sigv4.QueryV2)
+			}
+			if a.AccessKey != "AKID" {
+				t.Errorf("%s: a.AccessKey = %q, want AKID", tt.query, a.AccessKey)
+			}
 		}
 	}
 }
@@ -269,8 +284,10 @@ func TestParseTwoMechanisms(t *testing.T) {
 	escaped := strings.ReplaceAll(presigned(), "X-Amz-", "X%2DAmz-") // it is signed in the same way
 	for _, target := range []string{presigned(), escaped, "/b/k?AWSAccessKeyId=a&Signature=b&Expires=9999999999"} {
 		_, err := sigv4.Parse(request(target, "Authorization", v4(credential)), now)
-		if code(err) != "InvalidArgument" || !strings.Contains(err.Error(), "Only one auth mechanism") {
-			t.Errorf("%s: got %v", target, err)
+		if code(err) != "InvalidArgument" {
+			t.Errorf("%s: error = %v, want the code InvalidArgument", target, err)
+		} else if !strings.Contains(err.Error(), "Only one auth mechanism") {
+			t.Errorf("%s: error = %v, want it to contain %q", target, err, "Only one auth mechanism")
 		}
 	}
 }

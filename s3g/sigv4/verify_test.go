@@ -471,8 +471,10 @@ func TestProxyReplacesAcceptEncoding(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := a.Verify(r, "secret"); (err == nil) != valid || a.Verify(r, "another") == nil {
-			t.Errorf("signed with %s: %v", signed, err)
+		if err := a.Verify(r, "secret"); (err == nil) != valid {
+			t.Errorf("signed with %s: error = %v, want valid: %t", signed, err, valid)
+		} else if a.Verify(r, "another") == nil {
+			t.Errorf("signed with %s: another secret is accepted, want an error", signed)
 		}
 	}
 }

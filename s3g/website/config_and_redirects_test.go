@@ -32,8 +32,10 @@ func TestParse(t *testing.T) {
 			continue
 		}
 		again, err := Parse(c.Marshal())
-		if err != nil || string(again.Marshal()) != string(c.Marshal()) {
-			t.Errorf("%s: written as %s", name, c.Marshal())
+		if err != nil {
+			t.Errorf("%s: reading %s: %v", name, c.Marshal(), err)
+		} else if string(again.Marshal()) != string(c.Marshal()) {
+			t.Errorf("%s: written and read: got %s, want %s", name, again.Marshal(), c.Marshal())
 		}
 	}
 	redirect := "<Redirect><HostName>h</HostName></Redirect>"

@@ -44,8 +44,10 @@ func TestKeyIsChangedOnSomeDisks(t *testing.T) {
 			t.Run(fmt.Sprint(name, len(some)), func(t *testing.T) {
 				s, old, next := shelfWithKey(t, name)
 				s.putKey(name, next, some...)
-				if damage, err := s.set.Journal(t.Context()).Scrub(); len(damage) != len(some) || err != nil {
-					t.Errorf("the scrub finds %v, %v", damage, err)
+				if damage, err := s.set.Journal(t.Context()).Scrub(); err != nil {
+					t.Error(err)
+				} else if len(damage) != len(some) {
+					t.Errorf("the scrub finds %v, want %d findings", damage, len(some))
 				}
 				s.refuses(s.path(3, name) + ". Nothing was changed")
 				s.wantKey(name, next, some...)

@@ -31,8 +31,10 @@ func TestSurveyFindsStoresNearEmptyFolders(t *testing.T) {
 	} {
 		o := s.o
 		o.Paths, o.DefaultFolders = c.paths, c.defaults
-		if found, err := Survey(t.Context(), o); err != nil || !slices.Equal(found.Nearby, c.want) {
-			t.Errorf("%s: got %v, %v, want %v", name, found.Nearby, err, c.want)
+		if found, err := Survey(t.Context(), o); err != nil {
+			t.Errorf("%s: %v", name, err)
+		} else if !slices.Equal(found.Nearby, c.want) {
+			t.Errorf("%s: got %+v, want %+v", name, found.Nearby, c.want)
 		}
 	}
 }

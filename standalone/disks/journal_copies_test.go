@@ -38,8 +38,11 @@ func TestABaseWithoutItsLastPartReplacesNothing(t *testing.T) {
 	for _, full := range [][]int{{1}, {1, 2}} {
 		s.must(j.AddBasePart(3, 0, []byte("first"), false))
 		s.fill(true, full...)
-		if err := j.AddBasePart(3, 1, []byte("last"), true); err == nil || s.set.journal.base() > 0 {
-			t.Fatalf("with the full disks %v, the base is at %d: %v", full, s.set.journal.base(), err)
+		if err := j.AddBasePart(3, 1, []byte("last"), true); err == nil {
+			t.Fatalf("with the full disks %v: got no error, want one", full)
+		}
+		if got := s.set.journal.base(); got > 0 {
+			t.Fatalf("with the full disks %v: base = %v, want 0", full, got)
 		}
 		s.fill(false, full...)
 	}
@@ -82,8 +85,10 @@ func TestEveryEntryAfterTheBaseIsKept(t *testing.T) {
 			}}
 			next := j.logContaining(base + 1)
 			forget(&j)
-			if j.base() != base || j.logContaining(base+1) != next {
-				t.Errorf("with a base at %d, %s leaves %v", base, name, j.names())
+			if got := j.base(); got != base {
+				t.Errorf("with a base at %d, %s leaves %v: base = %v, want %v", base, name, j.names(), got, base)
+			} else if got := j.logContaining(base + 1); got != next {
+				t.Errorf("with a base at %d, %s leaves %v: log after the base = %v, want %v", base, name, j.names(), got, next)
 			}
 		}
 	}
@@ -115,8 +120,10 @@ func TestDamageIsNotTakenForTheEndOfTheJournal(t *testing.T) {
 		for at := range synced {
 			bad := bytes.Clone(synced)
 			harm(bad[at:])
-			if m, damaged := merge(logName(1), [][]byte{bad, synced}); damaged || !bytes.Equal(m.content, synced) {
-				t.Fatalf("%s at %d: two copies end with entry %d, damaged: %v", name, at, m.lastIndex, damaged)
+			if m, damaged := merge(logName(1), [][]byte{bad, synced}); damaged {
+				t.Fatalf("%s at %d: the merged copies count as damaged", name, at)
+			} else if !bytes.Equal(m.content, synced) {
+				t.Fatalf("%s at %d: the merged copies have %d bytes up to entry %v, want the %d synced bytes", name, at, len(m.content), m.lastIndex, len(synced))
 			}
 			if m, damaged := merge(logName(1), [][]byte{appendRecord(bad, logName(1), 4, nil)}); !damaged {
 				t.Fatalf("%s at %d: the only copy ends with entry %d", name, at, m.lastIndex)

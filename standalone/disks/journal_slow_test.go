@@ -47,8 +47,10 @@ func TestJournalLeavesASlowDiskOnlyForASpare(t *testing.T) {
 			if took := time.Since(began); took > 0 {
 				t.Errorf("the journal has waited %v for the disk that it leaves", took)
 			}
-			if got := s.copies(); len(got) != 3 || slices.Contains(got, slow) != stays {
-				t.Errorf("disk %d of %d is slow, and the journal is on %v", slow, disks, got)
+			if got := s.copies(); len(got) != 3 {
+				t.Errorf("disk %v of %v is slow: the journal is on %v, want 3 disks", slow, disks, got)
+			} else if slices.Contains(got, slow) != stays {
+				t.Errorf("disk %v of %v is slow: the journal is on %v, want the slow disk among them: %t", slow, disks, got, stays)
 			}
 			s.append(1, 10)
 			s.stop()

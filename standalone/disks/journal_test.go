@@ -73,8 +73,12 @@ func TestHangingDiskStopsNothing(t *testing.T) {
 	s.append(1, 10)
 	s.set.opts.timeouts.short = time.Hour
 	s.must(s.set.addCopies(t.Context(), ""))
-	if got := s.copies(); len(got) != 3 || slices.Contains(got, hanging) {
-		t.Fatalf("disk %d hangs, and the journal is on %v", hanging, got)
+	got := s.copies()
+	if len(got) != 3 {
+		t.Fatalf("the journal is on %v, want 3 disks", got)
+	}
+	if slices.Contains(got, hanging) {
+		t.Fatalf("the journal is on %v, want it off the hanging disk %v", got, hanging)
 	}
 	s.append(1, 10)
 	thaw()
@@ -88,8 +92,8 @@ func TestSleepingDiskIsWaitedFor(t *testing.T) {
 	s.set.opts.timeouts = diskTimeouts{short: time.Millisecond, long: time.Hour}
 	time.AfterFunc(100*time.Millisecond, s.hang(1))
 	s.append(1, 10)
-	if s.set.committed().Generation != before {
-		t.Error("the labels have changed")
+	if got := s.set.committed().Generation; got != before {
+		t.Errorf("the labels have changed: generation = %v, want %v", got, before)
 	}
 	s.set.opts.timeouts = s.o.timeouts
 }
@@ -127,13 +131,16 @@ func TestRottenCopiesRepairEachOther(t *testing.T) {
 		s.flip(s.path(2, journalDir, names[1]), len(s.set.journal.tailContent)-1)
 	}
 	rot()
-	if damage, err := s.set.Journal(t.Context()).Scrub(); len(damage) != 5 || err != nil {
-		t.Errorf("the scrub reports %v, %v", damage, err)
+	if damage, err := s.set.Journal(t.Context()).Scrub(); err != nil {
+		t.Error(err)
+	} else if len(damage) != 5 {
+		t.Errorf("the scrub finds %v, want 5 findings", damage)
 	}
 	for _, name := range names {
-		if first := s.read(s.path(1, journalDir, name)); first != s.read(s.path(2, journalDir, name)) ||
-			first != s.read(s.path(3, journalDir, name)) {
-			t.Errorf("the copies of %s differ", name)
+		if first := s.read(s.path(1, journalDir, name)); first != s.read(s.path(2, journalDir, name)) {
+			t.Errorf("the copies of %s on disks 1 and 2 differ", name)
+		} else if first != s.read(s.path(3, journalDir, name)) {
+			t.Errorf("the copies of %s on disks 1 and 3 differ", name)
 		}
 	}
 	rot()
@@ -148,8 +155,11 @@ func TestRottenCopiesRepairEachOther(t *testing.T) {
 
 func TestBaseReplacesTheLog(t *testing.T) {
 	s := newShelf(t, 2)
-	if s.append(3, fileBytes) || !s.append(2, fileBytes) {
-		t.Fatal("a base is due after", minLog, "bytes")
+	if s.append(3, fileBytes) {
+		t.Fatalf("a base is due already, want it only after %v bytes", minLog)
+	}
+	if !s.append(2, fileBytes) {
+		t.Fatalf("no base is due, want one after %v bytes", minLog)
 	}
 	s.must(s.writeBase(t.Context()))
 	s.append(1, 10)
@@ -257,8 +267,11 @@ func TestFullDisksKeepTheirCopies(t *testing.T) {
 		case <-time.After(time.Millisecond):
 		}
 	}
-	if _, stuck := s.set.Limits(); !errors.Is(stuck, ErrFull) || !slices.Equal(s.copies(), copies) {
-		t.Fatal(stuck, s.copies())
+	if _, stuck := s.set.Limits(); !errors.Is(stuck, ErrFull) {
+		t.Fatalf("stuck = %v, want %v", stuck, ErrFull)
+	}
+	if got := s.copies(); !slices.Equal(got, copies) {
+		t.Fatalf("the journal is on %v, want %v", got, copies)
 	}
 	for _, n := range full {
 		s.disk(n).full.Store(false)
@@ -275,8 +288,11 @@ func TestCopyMovesFromAFullDisk(t *testing.T) {
 	before := s.copies()
 	s.fill(true, before[0])
 	s.append(1, 10)
-	if len(s.copies()) != 3 || slices.Contains(s.copies(), before[0]) {
-		t.Fatalf("the journal was on %v, and is on %v", before, s.copies())
+	if got := s.copies(); len(got) != 3 {
+		t.Fatalf("the journal is on %v, want 3 disks", got)
+	}
+	if got := s.copies(); slices.Contains(got, before[0]) {
+		t.Fatalf("the journal is on %v, want it off the full disk %v", got, before[0])
 	}
 	s.only(others(6, before[1:]...)...)
 	s.starts()
@@ -316,8 +332,11 @@ func TestCopyIsMissingForLackOfSpace(t *testing.T) {
 	}
 	s.fill(false, spare)
 	s.must(s.set.addCopies(t.Context(), ""))
-	if s.set.Status().Stuck != nil || len(s.copies()) != 3 {
-		t.Fatal(s.set.Status())
+	if got := s.set.Status().Stuck; got != nil {
+		t.Fatalf("Stuck = %v, want none", got)
+	}
+	if got := s.copies(); len(got) != 3 {
+		t.Fatalf("the journal is on %v, want 3 disks", got)
 	}
 }
 
@@ -456,14 +475,19 @@ func TestJournalIsDamagedUntilANewBase(t *testing.T) {
 		if s.set.journal.base() == 0 {
 			s.must(s.writeBase(t.Context()))
 		}
-		if !s.append(1, 10) || s.append(1, 10) {
-			t.Fatal("only the first entry after a round must ask for a base")
+		if !s.append(1, 10) {
+			t.Fatal("the first entry after a round does not ask for a base")
+		}
+		if s.append(1, 10) {
+			t.Fatal("the second entry after a round asks for a base, want only the first to ask")
 		}
 	}
 	s.must(s.writeBase(t.Context()))
 	s.set.restoreDeletedFiles(t.Context())
-	if s.set.Status().Damaged || s.append(1, 10) {
+	if s.set.Status().Damaged {
 		t.Error("the new base has not ended the damage")
+	} else if s.append(1, 10) {
+		t.Error("an entry after the new base asks for another base")
 	}
 	s.starts()
 }

@@ -162,8 +162,10 @@ func TestFilesOfOthersAreLeftAlone(t *testing.T) {
 		s.starts()
 		refused(s.path(3), name == "journal/diary" || name == "folders")
 		s.want("++-")
-		if entries, _ := os.ReadDir(s.path(3)); len(entries) != 1 || s.read(s.path(3, name)) != "mine" {
-			t.Errorf("the folder with %s has %v", name, entries)
+		if entries, _ := os.ReadDir(s.path(3)); len(entries) != 1 {
+			t.Errorf("the folder with %s: got the entries %v, want 1", name, entries)
+		} else if got := s.read(s.path(3, name)); got != "mine" {
+			t.Errorf("the folder with %s: content = %q, want %q", name, got, "mine")
 		}
 	}
 	refused(s.path(3, "photo"), true)
@@ -187,8 +189,10 @@ func TestFilesStayOnTheirDisk(t *testing.T) {
 		t.Error("a datanode would end the process after a swap")
 	}
 	s.must(lock.Close(), os.Rename(s.path(1), s.path(1)+".out"), os.Rename(s.path(2), s.path(1)))
-	if files.MkdirAll(s.path(1, "after")) == nil || files.Remove(s.path(1, labelFile)) == nil {
-		t.Error("the other disk was changed")
+	if files.MkdirAll(s.path(1, "after")) == nil {
+		t.Error("MkdirAll has changed the other disk, want an error")
+	} else if files.Remove(s.path(1, labelFile)) == nil {
+		t.Error("Remove has changed the other disk, want an error")
 	}
 }
 
@@ -296,7 +300,9 @@ func TestNewDiskReplacesOneWhosePathIsTaken(t *testing.T) {
 	s.must(os.RemoveAll(s.path(3)), os.Rename(s.path(4), s.path(3)), os.Mkdir(s.path(4), 0o750))
 	s.starts()
 	s.await("++++")
-	if now := s.set.committed(); len(now.Members) != 4 || now.member(lost) != nil {
-		t.Errorf("the members are %+v, and the lost disk is %s", now.Members, lost)
+	if now := s.set.committed(); len(now.Members) != 4 {
+		t.Errorf("got the member disks %v, want 4", now.Members)
+	} else if now.member(lost) != nil {
+		t.Errorf("the member disks are %+v, want them without the lost disk %s", now.Members, lost)
 	}
 }

@@ -18,8 +18,11 @@ func TestPreviousBaseIsKept(t *testing.T) {
 	for n, want := range s.records {
 		got, err := j.BasePart(true, n)
 		s.must(err)
-		if n < 6 && string(got) != want || n >= 6 && got != nil {
-			t.Errorf("part %d of the previous base has %d bytes", n, len(got))
+		if n < 6 && string(got) != want {
+			t.Errorf("part %v of the previous base has %d bytes that differ from the %d wanted", n, len(got), len(want))
+		}
+		if n >= 6 && got != nil {
+			t.Errorf("part %v of the previous base has %d bytes, want no such part", n, len(got))
 		}
 	}
 	for index, kept := range map[uint64]bool{3: false, 7: true, 8: true, 9: true} {

@@ -28,8 +28,10 @@ func TestOnlyASilentDiskLosesItsCopy(t *testing.T) {
 				}
 				return true, nil
 			})[2]
-			if took := time.Since(began); last.err != c.want || took != c.wait {
-				t.Errorf("%s: got %v after %v, want %v after %v", name, last.err, took, c.want, c.wait)
+			if took := time.Since(began); last.err != c.want {
+				t.Errorf("%s: error = %v, want %v", name, last.err, c.want)
+			} else if took != c.wait {
+				t.Errorf("%s: wait = %v, want %v", name, took, c.wait)
 			}
 			<-disks[0].enqueue(func() {})
 		})

@@ -94,8 +94,8 @@ func TestBothHalvesAreRecovered(t *testing.T) {
 	s.only(1, 2, 3, 4)
 	label := s.read(s.path(1, labelFile))
 	s.refuses("has gone on as a store of its own")
-	if s.read(s.path(1, labelFile)) != label {
-		t.Error("the label has changed")
+	if got := s.read(s.path(1, labelFile)); got != label {
+		t.Errorf("label after the refused start = %q, want %q", got, label)
 	}
 	s.only(3, 4)
 	s.starts()
@@ -116,8 +116,12 @@ func TestDiskReturnsAfterRecovery(t *testing.T) {
 	s := newShelf(t, 2)
 	s.only(1)
 	s.refuses("ozone admin disk recover")
-	if lost, err := Recover(t.Context(), s.o, ""); err != nil || !slices.Equal(lost, s.o.Paths[1:]) {
-		t.Fatal(lost, err)
+	lost, err := Recover(t.Context(), s.o, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(lost, s.o.Paths[1:]) {
+		t.Fatalf("lost disks = %+v, want %+v", lost, s.o.Paths[1:])
 	}
 	s.starts()
 	s.append(1, 10)
@@ -180,12 +184,16 @@ func TestScrubSavesAKeyThatAllDisksHaveLost(t *testing.T) {
 	for content, want := range map[string]int{"a new key\nthe key\n": 0, "a new key\n": 2} {
 		s.write(s.path(1, SSEKey), content)
 		s.write(s.path(2, SSEKey), content)
-		if damage, err := s.set.Journal(t.Context()).Scrub(); len(damage) != want || err != nil {
-			t.Errorf("with %q: %v, %v", content, damage, err)
+		if damage, err := s.set.Journal(t.Context()).Scrub(); err != nil {
+			t.Errorf("with %q: %v", content, err)
+		} else if len(damage) != want {
+			t.Errorf("with %q: the scrub finds %v, want %d findings", content, damage, want)
 		}
 	}
-	if saved, _ := filepath.Glob(s.path(1, SSEKey+".in-use-*")); len(saved) != 1 || s.read(saved[0]) != "the key\n" {
-		t.Errorf("the key in use was saved as %v", saved)
+	if saved, _ := filepath.Glob(s.path(1, SSEKey+".in-use-*")); len(saved) != 1 {
+		t.Errorf("the key in use was saved as %v, want one file", saved)
+	} else if got := s.read(saved[0]); got != "the key\n" {
+		t.Errorf("saved key = %q, want %q", got, "the key\n")
 	}
 }
 
@@ -334,8 +342,8 @@ func TestCopyLeavesTheAddedDiskOfItsOriginalAlone(t *testing.T) {
 	copied.append(1, 10)
 	copied.o.Paths = copied.o.Paths[:2]
 	copied.starts()
-	if s.read(filepath.Join(added, labelFile)) != label {
-		t.Error("the copy has written to the original")
+	if got := s.read(filepath.Join(added, labelFile)); got != label {
+		t.Errorf("the copy has written to the original: label = %q, want %q", got, label)
 	}
 	s.starts()
 }

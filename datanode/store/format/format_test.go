@@ -117,8 +117,11 @@ func TestScan(t *testing.T) {
 			for _, i := range c.good {
 				want = append(want, offs[i])
 			}
-			if !reflect.DeepEqual(got, want) || (len(res.Corrupt) > 0) != c.corrupt {
-				t.Fatalf("found %v, want %v; corrupt %v, want %v", got, want, res.Corrupt, c.corrupt)
+			if !reflect.DeepEqual(got, want) {
+				t.Fatalf("offsets of the records: got %v, want %v", got, want)
+			}
+			if (len(res.Corrupt) > 0) != c.corrupt {
+				t.Fatalf("corruption: got %v, want any: %v", res.Corrupt, c.corrupt)
 			}
 		})
 	}
@@ -182,8 +185,10 @@ func TestManifest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := back.Manifest(4096); err != nil || !reflect.DeepEqual(got, m) {
-		t.Fatalf("%+v %v", got, err)
+	if got, err := back.Manifest(4096); err != nil {
+		t.Fatalf("Manifest: got error %v, want none", err)
+	} else if !reflect.DeepEqual(got, m) {
+		t.Fatalf("Manifest: got %+v, want %+v", got, m)
 	}
 	m.Pieces[0].Length--
 	r = format.NewCommit(9, m)
@@ -205,8 +210,10 @@ func TestFileHeaderCopies(t *testing.T) {
 		for _, i := range at {
 			b[i] ^= 1
 		}
-		if got, err := format.ParseFileHeader(b); err != nil || got != h {
-			t.Errorf("damage at %v: %+v %v", at, got, err)
+		if got, err := format.ParseFileHeader(b); err != nil {
+			t.Errorf("damage at %v: got error %v, want none", at, err)
+		} else if got != h {
+			t.Errorf("damage at %v: header: got %+v, want %+v", at, got, h)
 		}
 	}
 	b := h.Encode()
@@ -231,8 +238,11 @@ func TestCutAnywhere(t *testing.T) {
 		}
 		n := 0
 		res, err := format.Scan(f, salt, format.FileHeaderSize, func(r format.Found) error {
-			if r.Off != offs[n] || r.PayloadAt(r.Off)+int64(r.PayloadLen) > int64(cut) {
-				t.Fatalf("record at %d", r.Off)
+			if r.Off != offs[n] {
+				t.Fatalf("offset of record %v: got %v, want %v", n, r.Off, offs[n])
+			}
+			if end := r.PayloadAt(r.Off) + int64(r.PayloadLen); end > int64(cut) {
+				t.Fatalf("end of the record at %v: got %v, want at most %v", r.Off, end, int64(cut))
 			}
 			n++
 			return nil
@@ -290,8 +300,11 @@ func FuzzScan(f *testing.F) {
 		}
 		last := int64(0)
 		res, err := format.Scan(file, salt, format.FileHeaderSize, func(r format.Found) error {
-			if r.Off <= last || r.PayloadAt(r.Off)+int64(r.PayloadLen) > int64(len(b)) {
-				t.Fatalf("record at %d after %d", r.Off, last)
+			if r.Off <= last {
+				t.Fatalf("offset of the record: got %v, want more than %v", r.Off, last)
+			}
+			if end := r.PayloadAt(r.Off) + int64(r.PayloadLen); end > int64(len(b)) {
+				t.Fatalf("end of the record at %v: got %v, want at most %v", r.Off, end, int64(len(b)))
 			}
 			last = r.Off
 			return nil
@@ -343,8 +356,11 @@ func TestGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	h, err := format.ParseFileHeader(head)
-	if err != nil || h.Container != 7 {
-		t.Fatalf("%+v %v", h, err)
+	if err != nil {
+		t.Fatalf("ParseFileHeader: got error %v, want none", err)
+	}
+	if h.Container != 7 {
+		t.Fatalf("container: got %v, want 7", h.Container)
 	}
 	var types []format.Type
 	res, err := format.Scan(f, h.Salt, format.FileHeaderSize, func(r format.Found) error {
@@ -385,8 +401,10 @@ func TestHeaderHasACopyInAnotherSector(t *testing.T) {
 	want := format.FileHeader{Salt: 0x1122334455667788, State: 3, Born: 99}
 	log := want.NewLog()
 	clear(log[:4096])
-	if got, err := format.ReadHeaderCopy(bytes.NewReader(log)); got != want || err != nil {
-		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	if got, err := format.ReadHeaderCopy(bytes.NewReader(log)); err != nil {
+		t.Errorf("ReadHeaderCopy: got error %v, want none", err)
+	} else if got != want {
+		t.Errorf("ReadHeaderCopy: got %+v, want %+v", got, want)
 	}
 	log[4096+24]++
 	if _, err := format.ReadHeaderCopy(bytes.NewReader(log)); !errors.Is(err, format.ErrInvalid) {

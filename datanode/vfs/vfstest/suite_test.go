@@ -56,14 +56,22 @@ var suite = []struct {
 		case string(p) != "\x00\x00\x00hello":
 			t.Fatalf("got %q, want three zeros and hello", p)
 		}
-		if n, err := f.ReadAt(p, 4); n != 4 || err != io.EOF {
-			t.Fatalf("short read: %d %v", n, err)
+		if n, err := f.ReadAt(p, 4); n != 4 {
+			t.Fatalf("short read: bytes: got %v, want 4", n)
+		} else if err != io.EOF {
+			t.Fatalf("short read: error: got %v, want %v", err, io.EOF)
 		}
-		if n, err := f.ReadAt(p, 8); n != 0 || err != io.EOF {
-			t.Fatalf("read at the end: %d %v", n, err)
+		if n, err := f.ReadAt(p, 8); n != 0 {
+			t.Fatalf("read at the end: bytes: got %v, want 0", n)
+		} else if err != io.EOF {
+			t.Fatalf("read at the end: error: got %v, want %v", err, io.EOF)
 		}
-		if size, err := f.Size(); size != 8 || err != nil {
-			t.Fatalf("size %d %v", size, err)
+		size, err := f.Size()
+		if err != nil {
+			t.Fatalf("Size: got error %v, want none", err)
+		}
+		if size != 8 {
+			t.Fatalf("Size: got %v, want 8", size)
 		}
 	}},
 	{"reads of cached bytes", func(t *testing.T, fsys vfs.FS, dir string) {
@@ -72,8 +80,13 @@ var suite = []struct {
 			t.Fatal(err)
 		}
 		p := make([]byte, 5)
-		if _, err := f.ReadCached(p, 0); err != vfs.ErrNotCached && (err != nil || string(p) != "hello") {
-			t.Fatalf("%v %q", err, p)
+		if _, err := f.ReadCached(p, 0); err != vfs.ErrNotCached {
+			if err != nil {
+				t.Fatalf("ReadCached: got error %v, want none or %v", err, vfs.ErrNotCached)
+			}
+			if string(p) != "hello" {
+				t.Fatalf("ReadCached: got %q, want %q", p, "hello")
+			}
 		}
 		if _, err := f.ReadCached(p, 1); err != vfs.ErrNotCached {
 			t.Fatalf("read beyond the end: %v", err)
@@ -117,11 +130,18 @@ var suite = []struct {
 			t.Fatal(err)
 		}
 		names, err := fsys.List(dir)
-		if err != nil || !slices.Equal(names, []string{"b"}) {
-			t.Fatalf("%q %v", names, err)
+		if err != nil {
+			t.Fatalf("List: got error %v, want none", err)
 		}
-		if b, err := vfs.ReadFile(fsys, dir+"/b", 10); err != nil || string(b) != "a" {
-			t.Fatalf("%q %v", b, err)
+		if !slices.Equal(names, []string{"b"}) {
+			t.Fatalf("List: got %q, want only b", names)
+		}
+		b, err := vfs.ReadFile(fsys, dir+"/b", 10)
+		if err != nil {
+			t.Fatalf("the renamed file: got error %v, want none", err)
+		}
+		if string(b) != "a" {
+			t.Fatalf("the renamed file: got %q, want %q", b, "a")
 		}
 	}},
 	{"removed file stays readable", func(t *testing.T, fsys vfs.FS, dir string) {
@@ -133,8 +153,10 @@ var suite = []struct {
 			t.Fatal(err)
 		}
 		p := make([]byte, 1)
-		if _, err := f.ReadAt(p, 0); err != nil || p[0] != 'x' {
-			t.Fatalf("%q %v", p, err)
+		if _, err := f.ReadAt(p, 0); err != nil {
+			t.Fatalf("reading the removed file: got error %v, want none", err)
+		} else if p[0] != 'x' {
+			t.Fatalf("reading the removed file: got %q, want %q", p[0], 'x')
 		}
 	}},
 	{"truncate and grow reads zeros", func(t *testing.T, fsys vfs.FS, dir string) {
@@ -146,8 +168,10 @@ var suite = []struct {
 			t.Fatal(err)
 		}
 		p := make([]byte, 20)
-		if _, err := f.ReadAt(p, 0); err != nil || !bytes.Equal(p, append(bytes.Repeat([]byte("x"), 10), make([]byte, 10)...)) {
-			t.Fatalf("%q %v", p, err)
+		if _, err := f.ReadAt(p, 0); err != nil {
+			t.Fatalf("reading the truncated file: got error %v, want none", err)
+		} else if !bytes.Equal(p, append(bytes.Repeat([]byte("x"), 10), make([]byte, 10)...)) {
+			t.Fatalf("reading the truncated file: got %q, want 10 times x and 10 zeros", p)
 		}
 	}},
 	{"punch reads zeros", func(t *testing.T, fsys vfs.FS, dir string) {
@@ -229,8 +253,10 @@ var suite = []struct {
 			if err := vfs.WriteFile(fsys, dir+"/a", []byte(text)); err != nil {
 				t.Fatal(err)
 			}
-			if b, err := vfs.ReadFile(fsys, dir+"/a", 3); err != nil || string(b) != text {
-				t.Fatalf("%q %v", b, err)
+			if b, err := vfs.ReadFile(fsys, dir+"/a", 3); err != nil {
+				t.Fatalf("ReadFile: got error %v, want none", err)
+			} else if string(b) != text {
+				t.Fatalf("ReadFile: got %q, want %q", b, text)
 			}
 		}
 		if err := vfs.WriteFile(fsys, dir+"/a", []byte("four")); err != nil {
@@ -290,8 +316,12 @@ func TestMemCrash(t *testing.T) {
 			torn++
 		}
 		killed, err := vfs.ReadFile(m.Kill(), "/d/f", 1<<20)
-		if err != nil || !bytes.Equal(killed[4096:], changed) {
-			t.Fatalf("seed %d: a kill lost bytes", seed)
+		if err != nil {
+			t.Fatalf("seed %v: reading after a kill: got error %v, want none", seed, err)
+		}
+		if !bytes.Equal(killed[4096:], changed) {
+			t.Fatalf("seed %v: a kill lost bytes: got %d bytes that differ from the %d wanted",
+				seed, len(killed[4096:]), len(changed))
 		}
 	}
 	switch {
@@ -346,8 +376,10 @@ func write(t *testing.T, f vfs.File, p []byte, off int64) {
 func TestMemCapacity(t *testing.T) {
 	m := vfstest.NewMem(1000)
 	f := create(t, m, "/f")
-	if n, err := f.WriteAt(make([]byte, 1500), 0); n != 1000 || !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("%d %v", n, err)
+	if n, err := f.WriteAt(make([]byte, 1500), 0); n != 1000 {
+		t.Fatalf("bytes written: got %v, want 1000", n)
+	} else if !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("WriteAt: got error %v, want %v", err, syscall.ENOSPC)
 	}
 	if err := f.Truncate(100); err != nil {
 		t.Fatal(err)
@@ -364,8 +396,10 @@ func TestFault(t *testing.T) {
 	fsys := vfstest.NewFault(m, nil)
 	f := create(t, fsys, "/f")
 	fsys.SetHook(vfstest.FailNth(fsys.Count(), syscall.EIO))
-	if n, err := f.WriteAt([]byte("abcd"), 0); n != 2 || !errors.Is(err, syscall.EIO) {
-		t.Fatalf("%d %v", n, err)
+	if n, err := f.WriteAt([]byte("abcd"), 0); n != 2 {
+		t.Fatalf("bytes written: got %v, want 2", n)
+	} else if !errors.Is(err, syscall.EIO) {
+		t.Fatalf("WriteAt: got error %v, want %v", err, syscall.EIO)
 	}
 	write(t, f, []byte("abcd"), 0)
 	fsys.SetHook(vfstest.FailKind(vfstest.OpSync, syscall.EIO))
@@ -375,8 +409,10 @@ func TestFault(t *testing.T) {
 	fsys.SetHook(nil)
 	fsys.AfterRead(func(op vfstest.Op) { op.Data[0] ^= 1 })
 	p := make([]byte, 4)
-	if _, err := f.ReadAt(p, 0); err != nil || string(p) != "`bcd" {
-		t.Fatalf("%q %v", p, err)
+	if _, err := f.ReadAt(p, 0); err != nil {
+		t.Fatalf("ReadAt: got error %v, want none", err)
+	} else if string(p) != "`bcd" {
+		t.Fatalf("ReadAt: got %q, want %q", p, "`bcd")
 	}
 }
 

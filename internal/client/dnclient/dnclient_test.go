@@ -65,8 +65,8 @@ func TestCalls(t *testing.T) {
 	p := NewPool(Options{})
 	defer p.Close()
 	n := p.Node(&commonpb.Node{Address: addr})
-	if p.At(addr) != n {
-		t.Fatal("two connection sets to one address")
+	if got := p.At(addr); got != n {
+		t.Fatalf("two connection sets to one address: got %p, want %p", got, n)
 	}
 	for _, size := range []int{10, 1 << 20} {
 		data := bytes.Repeat([]byte{5}, size)
@@ -87,8 +87,11 @@ func TestCalls(t *testing.T) {
 		}
 	}
 	list, err := p.At(addr).ListBlocks(context.Background(), &dnpb.ListBlocksRequest{AfterLocal: 4})
-	if err != nil || list.Blocks[0].Local != 5 {
-		t.Fatalf("%v, %v", list, err)
+	if err != nil {
+		t.Fatalf("ListBlocks: got %v, want no error", err)
+	}
+	if list.Blocks[0].Local != 5 {
+		t.Fatalf("the first block: got %v, want 5", list.Blocks[0].Local)
 	}
 	err = n.Write(context.Background(), &dnpb.WriteRequest{Block: &commonpb.BlockID{Local: 99}}, nil)
 	if !errors.Is(err, ozerr.ContainerClosed) {

@@ -17,8 +17,8 @@ func foreignOM(t *testing.T) *fakeOM {
 	om := startOM(t, failing(ozerr.KeyNotFound, ""))
 	om.setGroup(inCluster("CID-2"))
 	t.Cleanup(func() {
-		if om.calls() > 0 {
-			t.Error("the om of another cluster got a request")
+		if calls := om.calls(); calls > 0 {
+			t.Errorf("the om of another cluster got %d requests, want none", calls)
 		}
 	})
 	return om
@@ -36,8 +36,10 @@ func TestUndecidedCluster(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, Options{Budget: budget}, foreignOM(t).addr, startOM(t, ok).addr)
 	_, err := c.Submit(context.Background(), request())
-	if !errors.Is(err, ozerr.Unavailable) || !strings.Contains(err.Error(), "belong to different clusters") {
-		t.Errorf("got %v", err)
+	if !errors.Is(err, ozerr.Unavailable) {
+		t.Errorf("Submit: got %v, want %v", err, ozerr.Unavailable)
+	} else if !strings.Contains(err.Error(), "belong to different clusters") {
+		t.Errorf("Submit: got %v, want an error with %q", err, "belong to different clusters")
 	}
 }
 
@@ -47,8 +49,10 @@ func TestMajorityOfOMs(t *testing.T) {
 	silent := startOM(t, ok)
 	silent.setGroup(func() *ompb.GroupInfo { return nil })
 	c := newClient(t, Options{Budget: budget, Majority: true}, foreignOM(t).addr, silent.addr, silent.addr)
-	if _, err := c.Submit(context.Background(), request()); !errors.Is(err, ozerr.Unavailable) || !strings.Contains(err.Error(), "2 of the 3 configured metadata servers") {
-		t.Errorf("got %v", err)
+	if _, err := c.Submit(context.Background(), request()); !errors.Is(err, ozerr.Unavailable) {
+		t.Errorf("Submit: got %v, want %v", err, ozerr.Unavailable)
+	} else if !strings.Contains(err.Error(), "2 of the 3 configured metadata servers") {
+		t.Errorf("Submit: got %v, want an error with %q", err, "2 of the 3 configured metadata servers")
 	}
 	alone := startOM(t, ok)
 	alone.setGroup(func() *ompb.GroupInfo { return &ompb.GroupInfo{ClusterId: "CID-1", Recovery: 1} })
@@ -61,8 +65,10 @@ func TestJoinedCluster(t *testing.T) {
 	c := newClient(t, Options{Budget: budget}, foreignOM(t).addr)
 	c.Join("CID-1")
 	_, err := c.Submit(context.Background(), request())
-	if !errors.Is(err, ozerr.Unavailable) || !strings.Contains(err.Error(), "belongs to cluster CID-2, not to CID-1") {
-		t.Errorf("got %v", err)
+	if !errors.Is(err, ozerr.Unavailable) {
+		t.Errorf("Submit: got %v, want %v", err, ozerr.Unavailable)
+	} else if !strings.Contains(err.Error(), "belongs to cluster CID-2, not to CID-1") {
+		t.Errorf("Submit: got %v, want an error with %q", err, "belongs to cluster CID-2, not to CID-1")
 	}
 }
 
@@ -82,8 +88,8 @@ func TestClusterIsConfirmed(t *testing.T) {
 	untilCluster(t, c, "CID-1")
 	before := first.calls()
 	mustAnswer(t, c)
-	if first.calls() != before {
-		t.Error("the om of another cluster got a request")
+	if calls := first.calls(); calls != before {
+		t.Errorf("the om of another cluster got %d more requests, want none", calls-before)
 	}
 }
 
@@ -126,8 +132,10 @@ func TestMajorityIsNotOverruled(t *testing.T) {
 	c := newClient(t, Options{}, foreignOM(t).addr, startOM(t, ok).addr, startOM(t, ok).addr)
 	mustAnswer(t, c)
 	c.choose(&choice{cluster: "CID-2"}) // the response of the only om that is running
-	if id, err := c.Cluster(t.Context()); err != nil || id != "CID-1" {
-		t.Errorf("the client belongs to %s now, %v", id, err)
+	if id, err := c.Cluster(t.Context()); err != nil {
+		t.Errorf("Cluster: got %v, want no error", err)
+	} else if id != "CID-1" {
+		t.Errorf("the client's cluster: got %q, want %q", id, "CID-1")
 	}
 	mustAnswer(t, c)
 }

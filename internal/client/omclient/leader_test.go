@@ -67,8 +67,11 @@ func TestFrozenLeaderIsLeft(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	resp, err := c.Submit(ctx, request())
-	if err != nil || resp.GetVolume().GetName() != "v" {
-		t.Fatalf("got %v, %v", resp, err)
+	if err != nil {
+		t.Fatalf("Submit: got %v, want no error", err)
+	}
+	if got := resp.GetVolume().GetName(); got != "v" {
+		t.Fatalf("got the volume %q, want v", got)
 	}
 }
 
@@ -104,7 +107,7 @@ func TestSlowLeaderIsWaitedFor(t *testing.T) {
 		thaw()
 	}()
 	mustAnswer(t, c)
-	if other.calls() > 0 {
-		t.Error("the request was sent elsewhere too")
+	if calls := other.calls(); calls > 0 {
+		t.Errorf("the request was sent elsewhere too: got %d calls there, want none", calls)
 	}
 }

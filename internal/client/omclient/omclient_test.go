@@ -128,8 +128,11 @@ func request() *ompb.Request {
 func mustAnswer(t *testing.T, c *Client) {
 	t.Helper()
 	resp, err := c.Submit(t.Context(), request())
-	if err != nil || resp.GetVolume().GetName() != "v" {
-		t.Fatalf("got %v, %v", resp, err)
+	if err != nil {
+		t.Fatalf("Submit: got %v, want no error", err)
+	}
+	if got := resp.GetVolume().GetName(); got != "v" {
+		t.Fatalf("got the volume %q, want v", got)
 	}
 }
 
@@ -139,8 +142,11 @@ func TestFollowsTheLeader(t *testing.T) {
 	c := newClient(t, Options{}, hinting.addr, leader.addr)
 	mustAnswer(t, c)
 	mustAnswer(t, c)
-	if hinting.calls() != 1 || leader.calls() != 2 {
-		t.Fatalf("%d and %d calls", hinting.calls(), leader.calls())
+	if calls := hinting.calls(); calls != 1 {
+		t.Fatalf("the hinting om got %d calls, want 1", calls)
+	}
+	if calls := leader.calls(); calls != 2 {
+		t.Fatalf("the leader got %d calls, want 2", calls)
 	}
 }
 
@@ -203,7 +209,7 @@ func TestReasonForNoLeader(t *testing.T) {
 	})
 	c := newClient(t, Options{Budget: budget}, alive.addr, deadOM(t), deadOM(t))
 	if _, err := c.Submit(context.Background(), request()); err == nil || err.Error() != "UNAVAILABLE 2 of 3 oms must run" {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want the error %q", err, "UNAVAILABLE 2 of 3 oms must run")
 	}
 }
 
@@ -232,8 +238,11 @@ func TestRetriesKeepTheName(t *testing.T) {
 		t.Fatalf("%d calls", om.calls())
 	}
 	for _, r := range om.got {
-		if r.ClientId != "c" || r.Sequence != 7 {
-			t.Fatalf("retried as %v", r)
+		if r.ClientId != "c" {
+			t.Fatalf("the retry's client id: got %q, want %q", r.ClientId, "c")
+		}
+		if r.Sequence != 7 {
+			t.Fatalf("the retry's sequence number: got %v, want 7", r.Sequence)
 		}
 	}
 }
@@ -296,8 +305,11 @@ func TestHeartbeat(t *testing.T) {
 	c := newClient(t, Options{}, a.addr, b.addr)
 	for _, om := range c.OMs() {
 		response, err := om.Heartbeat(t.Context(), &dnpb.Heartbeat{Version: "1"})
-		if err != nil || response.ClusterId != "1" {
-			t.Fatalf("%s: %v, %v", om.Addr(), response, err)
+		if err != nil {
+			t.Fatalf("the heartbeat to %s: got %v, want no error", om.Addr(), err)
+		}
+		if response.ClusterId != "1" {
+			t.Fatalf("the cluster id of %s: got %q, want %q", om.Addr(), response.ClusterId, "1")
 		}
 	}
 }

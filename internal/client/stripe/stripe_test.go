@@ -18,8 +18,10 @@ func TestFormat(t *testing.T) {
 		p := Piece{Scheme: scheme, Number: number, Length: 9, Sums: []uint32{crc32c.Sum(block)},
 			ReadAt: func(dst []byte, off uint64) error { copy(dst, block[off:]); return nil }}
 		got, err := p.Next(int(PieceLength(scheme, 9)))
-		if err != nil || hex.EncodeToString(got) != want+trailer {
-			t.Errorf("piece %d: %x, %v", number, got, err)
+		if err != nil {
+			t.Errorf("piece %d: got %v, want no error", number, err)
+		} else if hex.EncodeToString(got) != want+trailer {
+			t.Errorf("piece %d: got %x, want %s", number, got, want+trailer)
 		}
 	}
 }
@@ -29,7 +31,9 @@ func TestOneDataShard(t *testing.T) {
 	scheme, block := ompb.Scheme{Data: 1, Parity: 3}, []byte("block")
 	cells := slices.Collect(slices.Chunk(make([]byte, 4*len(block)), len(block)))
 	err := Cut(scheme, [][]byte{block}, len(block), nil, cells)
-	if err != nil || !bytes.Equal(bytes.Join(cells, nil), bytes.Repeat(block, 4)) {
-		t.Errorf("%q, %v", cells, err)
+	if err != nil {
+		t.Errorf("Cut: got %v, want no error", err)
+	} else if !bytes.Equal(bytes.Join(cells, nil), bytes.Repeat(block, 4)) {
+		t.Errorf("got the cells %q, want four times %q", cells, block)
 	}
 }

@@ -23,7 +23,7 @@ func TestUploadsInFlightObeyQuotas(t *testing.T) {
 		_, err = f.PutObject(f.ctx, f.ref("endless"), body, client.PutOptions{})
 		f.wants(err, ozerr.QuotaExceeded)
 		if read := 200 - body.N/mib; read < 64+20 || read > 128 {
-			t.Errorf("%+v: the upload ended after %d MiB", scope, read)
+			t.Errorf("%+v: the upload ended after %d MiB, want 84 to 128", scope, read)
 		}
 		_, err = f.SetQuota(f.ctx, scope, client.QuotaChange{Bytes: new(uint64(0))})
 		f.must(err)

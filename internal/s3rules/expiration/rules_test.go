@@ -121,8 +121,12 @@ func TestAbortDue(t *testing.T) {
 		"a":     {"2024-03-09T00:00:00Z", "all"},
 		"tmp/a": {"2024-03-04T00:00:00Z", "tmp"},
 	} {
-		if due, rule := AbortDue(c, key, at(made), Calendar{}); !due.Equal(at(want.due)) || rule != want.rule {
-			t.Errorf("%s: %v by %s, want %v", key, due, rule, want)
+		due, rule := AbortDue(c, key, at(made), Calendar{})
+		if !due.Equal(at(want.due)) {
+			t.Errorf("%s: due at %v, want %s", key, due, want.due)
+		}
+		if rule != want.rule {
+			t.Errorf("the rule for %s: got %v, want %v", key, rule, want.rule)
 		}
 	}
 	if due, _ := AbortDue(&Config{}, "a", at(made), Calendar{}); !due.IsZero() {
@@ -177,8 +181,12 @@ func TestVersionPrefix(t *testing.T) {
 		{[]*Rule{rule("a/b"), {Enabled: true, NoncurrentDays: 1}}, "", true},
 		{[]*Rule{rule("é"), rule("è")}, "", true}, // their first bytes are equal, but not their characters
 	} {
-		if got, some := VersionPrefix(&Config{Rules: c.rules}); got != c.want || some != c.some {
-			t.Errorf("%v: %q %v, want %q %v", c.rules, got, some, c.want, c.some)
+		got, some := VersionPrefix(&Config{Rules: c.rules})
+		if got != c.want {
+			t.Errorf("%v: got the prefix %q, want %q", c.rules, got, c.want)
+		}
+		if some != c.some {
+			t.Errorf("%v: got some = %t, want %t", c.rules, some, c.some)
 		}
 	}
 }

@@ -97,7 +97,9 @@ func TestDocument(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := Decode(b); err != nil || !proto.Equal(got, c) {
-		t.Errorf("%+v %v, want %+v", got, err, c)
+	if got, err := Decode(b); err != nil {
+		t.Errorf("Decode: got %v, want no error", err)
+	} else if !proto.Equal(got, c) {
+		t.Errorf("Decode: got %v, want %v", got, c)
 	}
 }

@@ -37,8 +37,12 @@ func TestCombineCRC(t *testing.T) {
 				at += n
 			}
 			got, err := combine(name, FullObject, parts)
-			if want := base64.StdEncoding.EncodeToString(sum(data)); err != nil || got.Value != want {
-				t.Fatalf("%s of %d parts: %v %v, want %s", name, len(parts), got, err, want)
+			want := base64.StdEncoding.EncodeToString(sum(data))
+			if err != nil {
+				t.Fatalf("%s of %d parts: got %v, want no error", name, len(parts), err)
+			}
+			if got.Value != want {
+				t.Fatalf("%s of %d parts: got %v, want %v", name, len(parts), got.Value, want)
 			}
 		}
 	}

@@ -70,13 +70,17 @@ func TestVerify(t *testing.T) {
 		if c.want == "" && err != nil {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		if c.want != "" && (!errors.Is(err, ozerr.BlockTokenRefused) || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: %v, want %q", c.name, err, c.want)
+		if c.want != "" && !errors.Is(err, ozerr.BlockTokenRefused) {
+			t.Errorf("%s: got %v, want %v", c.name, err, ozerr.BlockTokenRefused)
+		} else if c.want != "" && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want an error with %q", c.name, err, c.want)
 		}
 	}
 	var none Keys
-	if err := none.Verify(read, readUse, now); !errors.Is(err, ErrUnknownKey) || !errors.Is(err, ozerr.BlockTokenRefused) {
-		t.Errorf("without keys: %v", err)
+	if err := none.Verify(read, readUse, now); !errors.Is(err, ErrUnknownKey) {
+		t.Errorf("without keys: got %v, want %v", err, ErrUnknownKey)
+	} else if !errors.Is(err, ozerr.BlockTokenRefused) {
+		t.Errorf("without keys: got %v, want %v", err, ozerr.BlockTokenRefused)
 	}
 }
 

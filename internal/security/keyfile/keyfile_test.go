@@ -25,8 +25,10 @@ func TestLoadOrCreate(t *testing.T) {
 			key, created, err := LoadOrCreate(path)
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil || len(key) != Size {
-				t.Errorf("%d bytes, %v", len(key), err)
+			if err != nil {
+				t.Errorf("LoadOrCreate: got %v, want no error", err)
+			} else if len(key) != Size {
+				t.Errorf("the key's length: got %v, want %v", len(key), Size)
 			}
 			if created {
 				made++
@@ -40,15 +42,22 @@ func TestLoadOrCreate(t *testing.T) {
 			t.Errorf("concurrent callers got the keys %x and %x, want the same", key, keys[0])
 		}
 	}
-	if made != 1 || bytes.Equal(keys[0], make([]byte, Size)) {
-		t.Errorf("made %d times, %x", made, keys[0])
+	if made != 1 {
+		t.Errorf("the key was made %d times, want once", made)
+	}
+	if bytes.Equal(keys[0], make([]byte, Size)) {
+		t.Errorf("the key is %x, want random bytes", keys[0])
 	}
 	info, err := os.Stat(path)
-	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v %v", info, err)
+	if err != nil {
+		t.Errorf("Stat: got %v, want no error", err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("got the mode %#o, want 0600", info.Mode().Perm())
 	}
-	if left, err := os.ReadDir(filepath.Dir(path)); err != nil || len(left) != 1 {
-		t.Errorf("%v %v", left, err)
+	if left, err := os.ReadDir(filepath.Dir(path)); err != nil {
+		t.Errorf("ReadDir: got %v, want no error", err)
+	} else if len(left) != 1 {
+		t.Errorf("got the files %v, want one", left)
 	}
 }
 
@@ -72,8 +81,10 @@ func TestKeyForEveryUser(t *testing.T) {
 func TestParse(t *testing.T) {
 	good := strings.Repeat("0f", Size)
 	for text, ok := range map[string]bool{good: true, good + "\n": true, strings.ToUpper(good): true, "": false, good[2:]: false, "secret": false, good + "00": false} {
-		if _, err := Parse(text); (err == nil) != ok || err != nil && text != "" && strings.Contains(err.Error(), text) {
-			t.Errorf("%q: %v", text, err)
+		if _, err := Parse(text); (err == nil) != ok {
+			t.Errorf("%q: got the error %v, want accepted = %t", text, err, ok)
+		} else if err != nil && text != "" && strings.Contains(err.Error(), text) {
+			t.Errorf("%q: got %v, want an error that does not quote the text", text, err)
 		}
 	}
 	path := filepath.Join(t.TempDir(), "x.key")

@@ -45,7 +45,10 @@ func TestHeaders(t *testing.T) {
 	want := http.Header{"Authorization": {"-"}, "X-Amz-Security-Token": {"-"}, "Range": {"bytes=0-1"},
 		"X-Amz-Server-Side-Encryption-Customer-Key": {"-"}, "Proxy-Authorization": {"-"},
 		"Referer": {"http://s3/b/page.html?X-Amz-Expires=60&X-Amz-Signature=-"}, "X-Original-Uri": {"/b/k?Signature=-"}}
-	if got := Headers(h); !reflect.DeepEqual(got, want) || h.Get("Authorization") != "AWS4" {
-		t.Errorf("%v, %v", got, h)
+	if got := Headers(h); !reflect.DeepEqual(got, want) {
+		t.Errorf("the redacted headers: got %v, want %v", got, want)
+	}
+	if got := h.Get("Authorization"); got != "AWS4" {
+		t.Errorf("the original's Authorization is %q, want AWS4", got)
 	}
 }

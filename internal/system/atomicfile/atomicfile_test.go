@@ -21,8 +21,10 @@ func TestReplaceFile(t *testing.T) {
 		if err := ReplaceFile(path, []byte(content), sync); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := os.ReadFile(path); err != nil || string(got) != content {
-			t.Errorf("%q, %v: want %q", got, err, content)
+		if got, err := os.ReadFile(path); err != nil {
+			t.Errorf("ReadFile: got %v, want no error", err)
+		} else if string(got) != content {
+			t.Errorf("the file has %q, want %q", got, content)
 		}
 	}
 	if want := []string{path + ".tmp", filepath.Dir(path)}; !slices.Equal(synced[:2], want) {
@@ -62,8 +64,10 @@ func TestCreateFile(t *testing.T) {
 				return
 			}
 			count.Add(1)
-			if got, err := os.ReadFile(path); err != nil || string(got) != string(rune('0'+i)) {
-				t.Errorf("%q, %v: want %d", got, err, i)
+			if got, err := os.ReadFile(path); err != nil {
+				t.Errorf("ReadFile: got %v, want no error", err)
+			} else if string(got) != string(rune('0'+i)) {
+				t.Errorf("the file has %q, want %d", got, i)
 			}
 		})
 	}
@@ -77,7 +81,9 @@ func TestCreateFile(t *testing.T) {
 	case count.Load() != 1:
 		t.Errorf("creations: got %d, want 1", count.Load())
 	}
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("mode %v, %v", info.Mode(), err)
+	if info, err := os.Stat(path); err != nil {
+		t.Errorf("Stat: got %v, want no error", err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("got the mode %#o, want 0600", info.Mode().Perm())
 	}
 }

@@ -60,8 +60,10 @@ func TestOnePerDirectory(t *testing.T) {
 	if err := l.Release(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Acquire("/proc/nothing"); err == nil || errors.Is(err, ErrInUse) {
-		t.Errorf("impossible directory: %v", err)
+	if _, err := Acquire("/proc/nothing"); err == nil {
+		t.Error("an impossible directory was acquired, want an error")
+	} else if errors.Is(err, ErrInUse) {
+		t.Errorf("impossible directory: got %v, want another error than ErrInUse", err)
 	}
 }
 
@@ -98,8 +100,11 @@ func TestClaim(t *testing.T) {
 		t.Fatal(err)
 	}
 	l, err := Claim(parent)
-	if err != nil || filepath.Base(l.Dir) != "slot-3" {
-		t.Fatalf("%v, %v: want the freed one", l, err)
+	if err != nil {
+		t.Fatalf("Claim: got %v, want no error", err)
+	}
+	if filepath.Base(l.Dir) != "slot-3" {
+		t.Fatalf("claimed %s, want the freed slot-3", l.Dir)
 	}
 	locks["slot-3"] = l
 	for _, l := range locks {

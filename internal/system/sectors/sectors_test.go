@@ -60,8 +60,11 @@ func TestAnOutageIsNoDamage(t *testing.T) {
 		d.from, d.till = 1, 1+length
 		r, got := NewReader(d), make([]byte, len(d.content))
 		_, err := r.ReadAt(got, 0)
-		if r.FoundBadSector() || (!errors.Is(err, syscall.EIO) && !bytes.Equal(got, d.content)) {
-			t.Errorf("after %d failed reads: wrong bytes, and the error %v", length, err)
+		if r.FoundBadSector() {
+			t.Errorf("after %d failed reads: a bad sector is reported, want none", length)
+		}
+		if !errors.Is(err, syscall.EIO) && !bytes.Equal(got, d.content) {
+			t.Errorf("after %d failed reads: got wrong bytes and the error %v, want the right bytes or EIO", length, err)
 		}
 	}
 }
@@ -78,8 +81,10 @@ func TestUncachedReadsNeedNoAlignment(t *testing.T) {
 	defer f.Close()
 	for _, off := range []int{0, 4095, len(content) - 5000} {
 		got := make([]byte, 5000)
-		if _, err := (OSFile{f}).ReadUncached(got, int64(off)); err != nil || !bytes.Equal(got, content[off:][:5000]) {
-			t.Errorf("at %d: wrong bytes, or %v", off, err)
+		if _, err := (OSFile{f}).ReadUncached(got, int64(off)); err != nil {
+			t.Errorf("at %d: got %v, want no error", off, err)
+		} else if !bytes.Equal(got, content[off:][:5000]) {
+			t.Errorf("at %d: got other bytes than were written: %.20x..., want %.20x...", off, got, content[off:])
 		}
 	}
 }

@@ -85,14 +85,20 @@ func TestRecordsShareReads(t *testing.T) {
 	batch := &Conn{Conn: socket, Buffers: new(sync.Pool)}
 	var received bytes.Buffer
 	_, err := io.CopyBuffer(struct{ io.Writer }{&received}, batch, make([]byte, recordBytes+22))
-	if err != nil || !bytes.Equal(received.Bytes(), sent) {
-		t.Fatalf("received %d of %d bytes, or other bytes: %v", received.Len(), len(sent), err)
+	if err != nil {
+		t.Fatalf("after %d bytes: got %v, want no error", received.Len(), err)
+	}
+	if !bytes.Equal(received.Bytes(), sent) {
+		t.Fatalf("received %d bytes that differ from the %d sent", received.Len(), len(sent))
 	}
 	if socket.reads > 10 {
 		t.Errorf("64 records took %d reads", socket.reads)
 	}
-	if batch.readAhead != nil || batch.inLargeTransfer {
-		t.Error("the idle connection holds a buffer")
+	if batch.readAhead != nil {
+		t.Error("the idle connection holds a buffer, want none")
+	}
+	if batch.inLargeTransfer {
+		t.Error("the idle connection still counts as in a large transfer")
 	}
 }
 

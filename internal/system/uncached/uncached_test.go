@@ -16,12 +16,16 @@ func TestReadsSeeWritesThatAreNotSynced(t *testing.T) {
 			if err := os.WriteFile(path, want, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if got, err := ReadFile(path); err != nil || !bytes.Equal(got, want) {
-				t.Errorf("%s: %d of %d bytes, %v", path, len(got), len(want), err)
+			if got, err := ReadFile(path); err != nil {
+				t.Errorf("%s: got %v, want no error", path, err)
+			} else if !bytes.Equal(got, want) {
+				t.Errorf("%s: got %d bytes that differ from the %d wanted", path, len(got), len(want))
 			}
 			Evict(path)
-			if got, err := ReadStart(path, 20); err != nil || !bytes.Equal(got, want[:min(20, len(want))]) {
-				t.Errorf("the start of %s: %q, %v", path, got, err)
+			if got, err := ReadStart(path, 20); err != nil {
+				t.Errorf("the start of %s: got %v, want no error", path, err)
+			} else if !bytes.Equal(got, want[:min(20, len(want))]) {
+				t.Errorf("the start of %s: got %q, want %q", path, got, want[:min(20, len(want))])
 			}
 		}
 	}

@@ -31,7 +31,11 @@ type Status struct {
 func (s Status) Follow(t testing.TB, quotes Quotes, remedy func()) {
 	t.Helper()
 	for kind, p := range s.await(t, "the problems appear", quotes, len(quotes)) {
-		if quote := quotes[kind]; quote == "" || !strings.Contains(p.Action, quote) {
+		quote := quotes[kind]
+		if quote == "" {
+			t.Fatalf("the test quotes nothing of the advice for %s, want words from %q", kind, p.Action)
+		}
+		if !strings.Contains(p.Action, quote) {
 			t.Fatalf("the test follows the words %q, but the advice for %s is %q", quote, kind, p.Action)
 		}
 	}

@@ -35,7 +35,9 @@ func TestSmoketestIsComplete(t *testing.T) {
 			continue
 		}
 		source, err := os.ReadFile(filepath.Join("..", "..", "..", file))
-		if err != nil || !strings.Contains(string(source), "func "+function+"(") {
+		if err != nil {
+			t.Errorf("%s/%s: reading the source of %s: %v", row.Suite, row.Numbers, row.By, err)
+		} else if !strings.Contains(string(source), "func "+function+"(") {
 			t.Errorf("%s/%s: there is no %s", row.Suite, row.Numbers, row.By)
 		}
 	}
@@ -48,8 +50,11 @@ func TestSmoketestIsComplete(t *testing.T) {
 			}
 		}
 	}
-	if total != 136 || len(asked) != 136 {
-		t.Errorf("%d cases in the suites, %d asked, want 136", total, len(asked))
+	if total != 136 {
+		t.Errorf("cases in the suites: got %v, want 136", total)
+	}
+	if len(asked) != 136 {
+		t.Errorf("cases asked: got %v, want 136", len(asked))
 	}
 }
 
@@ -80,8 +85,11 @@ func TestCases(t *testing.T) {
 			t.Errorf("%q is there twice", c.Name)
 		}
 		seen[c.Name] = true
-		if strings.Count(c.Name, "/") < 2 || c.Run == nil {
-			t.Errorf("%q is no name of a case", c.Name)
+		if strings.Count(c.Name, "/") < 2 {
+			t.Errorf("%q is no name of a case, want at least two slashes", c.Name)
+		}
+		if c.Run == nil {
+			t.Errorf("%q has no Run function", c.Name)
 		}
 		if c.Modes == 0 {
 			t.Errorf("%q is never run", c.Name)

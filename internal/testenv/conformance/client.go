@@ -174,8 +174,11 @@ func (c *Client) send(req *http.Request) Answer {
 func (c *Client) ok(method, path, body string, header ...string) Answer {
 	c.t.Helper()
 	a := c.do(method, path, body, header...)
-	if a.Status/100 != 2 || a.Err != nil {
-		c.t.Fatalf("%s %s: %d %s %v", method, path, a.Status, a.Body, a.Err)
+	if a.Err != nil {
+		c.t.Fatalf("%s %s: got %v (%d %s), want no error", method, path, a.Err, a.Status, a.Body)
+	}
+	if a.Status/100 != 2 {
+		c.t.Fatalf("%s %s: got %d %s, want 2xx", method, path, a.Status, a.Body)
 	}
 	return a
 }
@@ -185,8 +188,11 @@ func (c *Client) ok(method, path, body string, header ...string) Answer {
 func (c *Client) fails(status int, code, method, path, body string, header ...string) Answer {
 	c.t.Helper()
 	a := c.do(method, path, body, header...)
-	if a.Status != status || method != http.MethodHead && a.Code() != code {
+	if a.Status != status {
 		c.t.Fatalf("%s %s: %d %s, want %d %s\n%s", method, path, a.Status, a.Code(), status, code, a.Body)
+	}
+	if method != http.MethodHead && a.Code() != code {
+		c.t.Fatalf("%s %s: got the code %s, want %s\n%s", method, path, a.Code(), code, a.Body)
 	}
 	if method == http.MethodHead && a.Body != "" {
 		c.t.Fatalf("HEAD %s has a body: %q", path, a.Body)

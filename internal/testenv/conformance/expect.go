@@ -11,8 +11,11 @@ import (
 // AWS. HEAD has no body and therefore no code.
 func (c *Client) refused(a Answer, status int, code string) Answer {
 	c.t.Helper()
-	if a.Status != status || code != "" && a.Code() != code {
+	if a.Status != status {
 		c.t.Fatalf("got %d %s, want %d %s\n%s", a.Status, a.Code(), status, code, a.Body)
+	}
+	if code != "" && a.Code() != code {
+		c.t.Fatalf("got the code %s, want %s\n%s", a.Code(), code, a.Body)
 	}
 	if a.Header.Get("X-Amz-Request-Id") == "" {
 		c.t.Fatal("no request id")
@@ -24,8 +27,11 @@ func (c *Client) refused(a Answer, status int, code string) Answer {
 func (c *Client) status(status int, method, path, body string, header ...string) Answer {
 	c.t.Helper()
 	a := c.do(method, path, body, header...)
-	if a.Status != status || a.Err != nil {
-		c.t.Fatalf("%s %s: got %d %s, want %d %v\n%s", method, path, a.Status, a.Code(), status, a.Err, a.Body)
+	if a.Err != nil {
+		c.t.Fatalf("%s %s: got %v (status %d), want no error\n%s", method, path, a.Err, a.Status, a.Body)
+	}
+	if a.Status != status {
+		c.t.Fatalf("%s %s: got %d %s, want %d\n%s", method, path, a.Status, a.Code(), status, a.Body)
 	}
 	return a
 }

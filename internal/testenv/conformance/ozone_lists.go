@@ -127,8 +127,11 @@ func walk(c *Client, get func(next string) (page, string)) string {
 		if !p.IsTruncated {
 			return strings.Join(names, " ")
 		}
-		if next == "" || n > 100 {
-			c.t.Fatal("a truncated page leads nowhere")
+		if next == "" {
+			c.t.Fatalf("truncated page %d leads nowhere, want a marker for the next", n)
+		}
+		if n > 100 {
+			c.t.Fatalf("page %d is still truncated, want the listing to have ended", n)
 		}
 	}
 }

@@ -156,7 +156,7 @@ var objectCases = []testCase{
 		}()
 		for range 10 {
 			if got := c.ok("GET", k, "").Body; got != one && got != two {
-				t.Error("a reader saw a mix")
+				t.Errorf("a reader saw a mix: %d ones in %d bytes, want %d ones or as many twos", strings.Count(got, "1"), len(got), len(one))
 			}
 		}
 		<-done

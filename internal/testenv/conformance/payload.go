@@ -193,8 +193,11 @@ func payloadBroken(b *book) {
 		add(tc.name, func(c *Client) {
 			path := c.object("kept")
 			a := tc.s.put(c, path)
-			if a.Status != 400 && a.Status != 403 || tc.code != "" && a.Code() != tc.code {
-				c.t.Fatalf("%d %s, want %s: %s", a.Status, a.Code(), tc.code, a.Body)
+			if a.Status != 400 && a.Status != 403 {
+				c.t.Fatalf("got the status %d, want 400 or 403: %s", a.Status, a.Body)
+			}
+			if tc.code != "" && a.Code() != tc.code {
+				c.t.Fatalf("got the code %s, want %s: %s", a.Code(), tc.code, a.Body)
 			}
 			c.same("object", c.ok("GET", path, "").Body, "kept")
 		})

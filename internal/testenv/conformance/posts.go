@@ -179,8 +179,11 @@ func postConditions(b *book) {
 		b.add(tc.name, func(c *Client) {
 			name := c.bucket()
 			a := c.post(name, form{file: tc.file, fields: tc.fields, conditions: tc.conditions})
-			if a.Status != tc.status || tc.code != "" && a.Code() != tc.code {
-				c.t.Fatalf("%d %s, want %d %s\n%s", a.Status, a.Code(), tc.status, tc.code, a.Body)
+			if a.Status != tc.status {
+				c.t.Fatalf("got the status %d, want %d\n%s", a.Status, tc.status, a.Body)
+			}
+			if tc.code != "" && a.Code() != tc.code {
+				c.t.Fatalf("got the code %s, want %s\n%s", a.Code(), tc.code, a.Body)
 			}
 			if tc.status != 204 {
 				c.same("keys", c.list(name, "").keys(), "")
@@ -210,8 +213,14 @@ func postRefused(b *book) {
 		b.add(tc.name, func(c *Client) {
 			name := c.bucket()
 			a := c.post(name, tc.f)
-			if a.Status/100 != 4 || tc.status != 0 && a.Status != tc.status || tc.code != "" && a.Code() != tc.code {
-				c.t.Fatalf("%d %s", a.Status, a.Body)
+			if a.Status/100 != 4 {
+				c.t.Fatalf("got the status %d, want 4xx\n%s", a.Status, a.Body)
+			}
+			if tc.status != 0 && a.Status != tc.status {
+				c.t.Fatalf("got the status %d, want %d\n%s", a.Status, tc.status, a.Body)
+			}
+			if tc.code != "" && a.Code() != tc.code {
+				c.t.Fatalf("got the code %s, want %s\n%s", a.Code(), tc.code, a.Body)
 			}
 			c.same("keys", c.list(name, "").keys(), "")
 		})

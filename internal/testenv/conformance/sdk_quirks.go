@@ -22,8 +22,11 @@ func clientChapter(b *book) {
 	for _, path := range []string{"/k%01", "/%EF%BF%BF", "/%00", "/%ff%08?acl", "?prefix=%01", "?versions&prefix=%1f&key-marker=%02", "?uploads&prefix=%03"} {
 		b.add("are XML whatever they quote, "+path, func(c *Client) {
 			a := c.do("GET", "/"+c.bucket()+path, "")
-			if err := xml.Unmarshal([]byte(a.Body), new(struct{})); a.Body == "" || err != nil {
-				c.t.Fatalf("%d %v\n%s", a.Status, err, a.Body)
+			if a.Body == "" {
+				c.t.Fatalf("got %d with an empty body, want XML", a.Status)
+			}
+			if err := xml.Unmarshal([]byte(a.Body), new(struct{})); err != nil {
+				c.t.Fatalf("got %d with a malformed body, want XML: %v\n%s", a.Status, err, a.Body)
 			}
 		})
 	}

@@ -59,8 +59,11 @@ func (o Objects) Verify(t *testing.T, s3 *Client) {
 			status, got, err = s3.Get(name)
 			return status, err
 		})
-		if err != nil || !bytes.Equal(got, want) {
-			t.Fatalf("GET %s: %d bytes, want others, %d; %v", name, len(got), len(want), err)
+		if err != nil {
+			t.Fatalf("GET %s: got %v, want no error", name, err)
+		}
+		if !bytes.Equal(got, want) {
+			t.Fatalf("GET %s: got %d bytes that differ from the %d wanted", name, len(got), len(want))
 		}
 	}
 }

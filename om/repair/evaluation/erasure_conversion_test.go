@@ -44,8 +44,12 @@ func TestOneDoubtfulShardKeepsTheReplicas(t *testing.T) {
 		after := closedContainer(t, "a closed extra")
 		after.Goal.Scheme, after.Info.Encoding, after.Shards = scheme, scheme.Encoding(), shards
 		switches, deletes := orders(before, Switch), orders(after, Delete)
-		if want := flaw == ""; switches != want || deletes != want {
-			t.Errorf("%q: switches to the shards: %v, deletes the replicas: %v", flaw, switches, deletes)
+		want := flaw == ""
+		if switches != want {
+			t.Errorf("%q: switches to the shards: got %v, want %v", flaw, switches, want)
+		}
+		if deletes != want {
+			t.Errorf("%q: deletes the replicas: got %v, want %v", flaw, deletes, want)
 		}
 	}
 }
@@ -59,8 +63,12 @@ func TestWhatWaitsForTheFence(t *testing.T) {
 		degraded.Goal = Goal{Scheme: ompb.Scheme{Data: 2, Parity: 1}, Fits: true}
 		empty := closedContainer(t, "a blocks=0", "b blocks=0", "c dead decommissioning")
 		empty.Info.Fenced, empty.HasListedBlocks = fenced, false
-		if converts, drops := orders(degraded, Encode), orders(empty, Remove); converts != fenced || drops != fenced {
-			t.Errorf("fenced: %v, converts: %v, drops the dead member: %v", fenced, converts, drops)
+		converts, drops := orders(degraded, Encode), orders(empty, Remove)
+		if converts != fenced {
+			t.Errorf("fenced %v: converts: got %v, want %v", fenced, converts, fenced)
+		}
+		if drops != fenced {
+			t.Errorf("fenced %v: drops the dead member: got %v, want %v", fenced, drops, fenced)
 		}
 	}
 }
@@ -73,8 +81,11 @@ func TestAnEmptyContainerIsLeftToALivingDatanode(t *testing.T) {
 		empty.Shards[i].Replica = parse(t, shard)
 	}
 	actions := Evaluate(empty).Actions
-	if len(actions) != 1 || actions[0].Kind != Switch {
-		t.Fatalf("got %+v, want one switch", actions)
+	if len(actions) != 1 {
+		t.Fatalf("got the actions %+v, want one", actions)
+	}
+	if actions[0].Kind != Switch {
+		t.Fatalf("kind of the action: got %v, want %v", actions[0].Kind, Switch)
 	}
 	if got := actions[0].Nodes; !slices.Equal(got, []string{"b"}) {
 		t.Errorf("got a switch to %v, want one to b", got)

@@ -137,8 +137,13 @@ func TestDecide(t *testing.T) {
 					name = "-"
 				}
 				d := tc.decide(t, caller, "s3:"+action)
-				if want := strings.Contains(who+" ", " "+name+" "); d.Allowed != want || d.Reason == "" {
-					t.Errorf("%s: %s by %s: %v", tc.name, action, name, d)
+				want := strings.Contains(who+" ", " "+name+" ")
+				if d.Allowed != want {
+					t.Errorf("%v: %v by %v: allowed: got %v (%v), want %v",
+						tc.name, action, name, d.Allowed, d.Reason, want)
+				}
+				if d.Reason == "" {
+					t.Errorf("%v: %v by %v: reason: got none, want one", tc.name, action, name)
 				}
 			}
 		}
@@ -178,8 +183,10 @@ func TestCanned(t *testing.T) {
 		{"bucket-owner-full-control", "", grants("me FULL_CONTROL")},
 	} {
 		got, ok := authz.Canned(tc.name, me, tc.bucketOwner)
-		if !ok || fmt.Sprint(got) != fmt.Sprint(tc.want) {
-			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
+		if !ok {
+			t.Errorf("%v: not known as a canned ACL", tc.name)
+		} else if fmt.Sprint(got) != fmt.Sprint(tc.want) {
+			t.Errorf("%v: got %v, want %v", tc.name, got, tc.want)
 		}
 	}
 	if _, ok := authz.Canned("public", me, ""); ok {

@@ -87,8 +87,10 @@ func TestIdentityPolicies(t *testing.T) {
 		}
 	}
 	_, err := authz.ParseTrust([]byte(`{"Statement":{"Effect":"Allow","Principal":{"AWS":"` + iam + `root"},"Action":"sts:AssumeRole","Resource":"*"}}`))
-	if err == nil || !strings.Contains(err.Error(), "prohibited field Resource") {
-		t.Errorf("a trust policy with a resource: %v", err)
+	if err == nil {
+		t.Error("a trust policy with a resource: got no error, want one")
+	} else if !strings.Contains(err.Error(), "prohibited field Resource") {
+		t.Errorf("a trust policy with a resource: got %q, want it to contain %q", err, "prohibited field Resource")
 	}
 }
 

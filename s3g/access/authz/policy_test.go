@@ -84,8 +84,10 @@ func TestParseRefuses(t *testing.T) {
 	} {
 		_, err := authz.Parse([]byte(tc.text), "bucket")
 		var m *authz.Malformed
-		if !errors.As(err, &m) || m.Message != tc.want {
-			t.Errorf("%s: %v, want %s", tc.name, err, tc.want)
+		if !errors.As(err, &m) {
+			t.Errorf("%v: got %v, want an *authz.Malformed with %q", tc.name, err, tc.want)
+		} else if m.Message != tc.want {
+			t.Errorf("%v: message: got %q, want %q", tc.name, m.Message, tc.want)
 		}
 	}
 }
@@ -376,8 +378,10 @@ func TestFolderWithAWildcardCanOnlyBeClosed(t *testing.T) {
 		t.Errorf("got %s, which also opens faqs/", text)
 	}
 	open := policy(stmt(`"Resource":"arn:aws:s3:::bucket/faq?/*"`))
-	if text, err := authz.SetPublicRights([]byte(open), "bucket", "faq?/", authz.Rights{}); text != nil || err != nil {
-		t.Errorf("got %s and %v, want no policy", text, err)
+	if text, err := authz.SetPublicRights([]byte(open), "bucket", "faq?/", authz.Rights{}); err != nil {
+		t.Error(err)
+	} else if text != nil {
+		t.Errorf("policy: got %s, want none", text)
 	}
 }
 

@@ -217,8 +217,13 @@ func TestRules(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if d := q.Decide(); d.Allowed != tc.want || d.Reason == "" {
-			t.Errorf("%s with %+v, bucket policy %q: %v", tc.who, tc.limits, tc.bucket, d)
+		d := q.Decide()
+		if d.Allowed != tc.want {
+			t.Errorf("%v with %+v, bucket policy %q: allowed: got %v (%v), want %v",
+				tc.who, tc.limits, tc.bucket, d.Allowed, d.Reason, tc.want)
+		}
+		if d.Reason == "" {
+			t.Errorf("%v with %+v, bucket policy %q: reason: got none, want one", tc.who, tc.limits, tc.bucket)
 		}
 	}
 }
@@ -257,8 +262,13 @@ func TestTrustRules(t *testing.T) {
 		}
 		q := tc.question(t, tc.who)
 		q.Action, q.ARN = "sts:AssumeRole", iam+"role/ci"
-		if d := q.DecideTrust(trust); d.Allowed != tc.want || d.Reason == "" {
-			t.Errorf("%s with %+v, trust policy %q: %v", tc.who, tc.limits, tc.trust, d)
+		d := q.DecideTrust(trust)
+		if d.Allowed != tc.want {
+			t.Errorf("%v with %+v, trust policy %q: allowed: got %v (%v), want %v",
+				tc.who, tc.limits, tc.trust, d.Allowed, d.Reason, tc.want)
+		}
+		if d.Reason == "" {
+			t.Errorf("%v with %+v, trust policy %q: reason: got none, want one", tc.who, tc.limits, tc.trust)
 		}
 	}
 }

@@ -49,8 +49,11 @@ func TestGuessesAreSlowAndLogged(t *testing.T) {
 			if signIn(b, at("2001:db8::2"), "admin") == 0 {
 				t.Error("the guesser can tell a right password from a wrong one without waiting")
 			}
-			if signIn(b, at("192.0.2.1"), "admin")+signIn(b, guesser, "app") > 0 {
-				t.Error("another address or another key waits")
+			if got := signIn(b, at("192.0.2.1"), "admin"); got > 0 {
+				t.Errorf("wait of another address: got %v, want 0", got)
+			}
+			if got := signIn(b, guesser, "app"); got > 0 {
+				t.Errorf("wait of another key: got %v, want 0", got)
 			}
 		})
 		if answers > 10+20+16*10 { // the free ones, those that wait at the end, and 16 in each second
@@ -72,8 +75,12 @@ func TestStrangerAtTheSameAddressLocksNobodyOut(t *testing.T) {
 				b := NewBrake(64, zerolog.Nop())
 				flood(b, shared, connections, func() {
 					first, second := signIn(b, shared, "admin"), signIn(b, shared, "admin")
-					if first > 2*time.Second || second > 0 {
-						t.Errorf("the owner at %s waits for %v, and then for %v", shared.Addr, first, second)
+					if first > 2*time.Second {
+						t.Errorf("the owner at %v: first wait: got %v, want at most %v",
+							shared.Addr, first, 2*time.Second)
+					}
+					if second > 0 {
+						t.Errorf("the owner at %v: second wait: got %v, want 0", shared.Addr, second)
 					}
 				})
 			}

@@ -54,8 +54,10 @@ func TestParse(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		if again, err := cors.Parse(rules.Marshal()); err != nil || fmt.Sprint(again) != fmt.Sprint(rules) {
-			t.Errorf("%s: written and read: %v %v", tc.name, again, err)
+		if again, err := cors.Parse(rules.Marshal()); err != nil {
+			t.Errorf("%s: written and read: %v", tc.name, err)
+		} else if fmt.Sprint(again) != fmt.Sprint(rules) {
+			t.Errorf("%s: written and read: got %v, want %v", tc.name, again, rules)
 		}
 	}
 }
@@ -105,8 +107,11 @@ func TestAnswer(t *testing.T) {
 			}
 			got = strings.Join(append(values, h.Get("Access-Control-Expose-Headers"), h.Get("Access-Control-Max-Age")), "|")
 		}
-		if got != tc.want || ok != (tc.want != "") {
-			t.Errorf("%s %s %s: %v %q, want %q", tc.method, tc.origin, tc.headers, ok, got, tc.want)
+		if got != tc.want {
+			t.Errorf("%s %s %s: headers = %q, want %q", tc.method, tc.origin, tc.headers, got, tc.want)
+		}
+		if ok != (tc.want != "") {
+			t.Errorf("%s %s %s: allowed = %v, want %v", tc.method, tc.origin, tc.headers, ok, tc.want != "")
 		}
 	}
 }

@@ -43,8 +43,10 @@ func TestHistory(t *testing.T) {
 	for range hour {
 		h.Add()
 	}
-	if l := h.Hour(); len(l.Requests) != hour || l.Requests[0] != 0 {
-		t.Errorf("%d steps are kept: %v", len(l.Requests), l.Requests)
+	if l := h.Hour(); len(l.Requests) != hour {
+		t.Errorf("%d steps are kept, want %d", len(l.Requests), hour)
+	} else if l.Requests[0] != 0 {
+		t.Errorf("requests in the oldest step = %v, want 0", l.Requests[0])
 	}
 	daily := h.Day()
 	if got := daily.Seconds; got != 300 {
@@ -65,7 +67,9 @@ func TestHistory(t *testing.T) {
 	for range day * 30 {
 		h.Add()
 	}
-	if l := h.Day(); len(l.Requests) != day || l.Requests[0] != 0 {
-		t.Errorf("%d steps of the day are kept: %v", len(l.Requests), l.Requests)
+	if l := h.Day(); len(l.Requests) != day {
+		t.Errorf("%d steps of the day are kept, want %d", len(l.Requests), day)
+	} else if l.Requests[0] != 0 {
+		t.Errorf("requests in the oldest step of the day = %v, want 0", l.Requests[0])
 	}
 }

@@ -30,8 +30,10 @@ func TestRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := rotated.Unwrap(id, wrapped); err != nil || got != key {
+	if got, err := rotated.Unwrap(id, wrapped); err != nil {
 		t.Errorf("after rotation: %v", err)
+	} else if got != key {
+		t.Errorf("after rotation: key = %v, want %v", got, key)
 	}
 	if _, id := rotated.Wrap(key); id != "k2" {
 		t.Errorf("wrapped under %q", id)
@@ -64,8 +66,10 @@ func TestParseKeyring(t *testing.T) {
 			t.Errorf("%s: the error contains the key", name)
 		}
 	}
-	if k, err := ParseKeyring([]byte("\r\n" + strings.TrimSpace(line(" k ", 'x')) + "\r\n")); err != nil || k.String() != "[k]" {
-		t.Errorf("%v %v", k, err)
+	if k, err := ParseKeyring([]byte("\r\n" + strings.TrimSpace(line(" k ", 'x')) + "\r\n")); err != nil {
+		t.Error(err)
+	} else if k.String() != "[k]" {
+		t.Errorf("keyring = %q, want %q", k.String(), "[k]")
 	}
 }
 
@@ -99,8 +103,10 @@ func TestKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	info, err := os.Stat(path)
-	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v %v", info.Mode(), err)
+	if err != nil {
+		t.Error(err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("mode = %o, want 600", info.Mode().Perm())
 	}
 	first, err := ReadKeyring(path)
 	if err != nil {
@@ -114,8 +120,10 @@ func TestKeyFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if key, err := again.Unwrap(id, wrapped); err != nil || key != (DataKey{7}) {
+	if key, err := again.Unwrap(id, wrapped); err != nil {
 		t.Errorf("the file was made anew: %v", err)
+	} else if key != (DataKey{7}) {
+		t.Errorf("the file was made anew: key = %v, want %v", key, DataKey{7})
 	}
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
@@ -149,8 +157,10 @@ func TestCreateKeyFileTogether(t *testing.T) {
 	if len(slices.Compact(seen)) != 1 {
 		t.Errorf("keys %v", seen)
 	}
-	if entries, err := os.ReadDir(filepath.Dir(path)); err != nil || len(entries) != 1 {
-		t.Errorf("%v %v", entries, err)
+	if entries, err := os.ReadDir(filepath.Dir(path)); err != nil {
+		t.Error(err)
+	} else if len(entries) != 1 {
+		t.Errorf("got the files %v, want 1", entries)
 	}
 }
 
@@ -163,8 +173,10 @@ func FuzzParseKeyring(f *testing.F) {
 			return
 		}
 		wrapped, id := k.Wrap(DataKey{1})
-		if key, err := k.Unwrap(id, wrapped); err != nil || key != (DataKey{1}) {
+		if key, err := k.Unwrap(id, wrapped); err != nil {
 			t.Fatal(err)
+		} else if key != (DataKey{1}) {
+			t.Fatalf("key = %v, want %v", key, DataKey{1})
 		}
 	})
 }
@@ -191,8 +203,10 @@ func TestKeysWithTheSameIDAllUnwrap(t *testing.T) {
 	for writer, reader := range map[*Keyring]*Keyring{first: both, second: both, both: first} {
 		key := NewDataKey()
 		wrapped, id := writer.Wrap(key)
-		if got, err := reader.Unwrap(id, wrapped); err != nil || got != key {
+		if got, err := reader.Unwrap(id, wrapped); err != nil {
 			t.Errorf("%v cannot read what %v has written: %v", reader.Fingerprints(), writer.Fingerprints(), err)
+		} else if got != key {
+			t.Errorf("%v cannot read what %v has written: key = %v, want %v", reader.Fingerprints(), writer.Fingerprints(), got, key)
 		}
 	}
 }

@@ -79,8 +79,11 @@ func TestRoundTrip(t *testing.T) {
 					t.Fatal(err)
 				}
 				got, err := io.ReadAll(d)
-				if err != nil || !bytes.Equal(got, plain[off:end]) {
-					t.Fatalf("bytes %d to %d of %d: %d bytes, %v", off, end, size, len(got), err)
+				if err != nil {
+					t.Fatalf("bytes %d to %d of %d: %v", off, end, size, err)
+				}
+				if !bytes.Equal(got, plain[off:end]) {
+					t.Fatalf("bytes %d to %d of %d: got %d bytes that differ from the %d wanted", off, end, size, len(got), len(plain[off:end]))
 				}
 				if most := end - off + 2*Chunk + 4*Overhead; end > off && m.read > most {
 					t.Fatalf("bytes %d to %d of %d: read %d stored bytes", off, end, size, m.read)
@@ -99,26 +102,34 @@ func TestReaders(t *testing.T) {
 		"one byte": iotest.OneByteReader, "half": iotest.HalfReader, "data with EOF": iotest.DataErrReader,
 	} {
 		in, err := io.ReadAll(Encrypt(wrap(bytes.NewReader(plain)), key, salt))
-		if err != nil || !bytes.Equal(in, want) {
+		if err != nil {
 			t.Errorf("%s in: %v", name, err)
+		} else if !bytes.Equal(in, want) {
+			t.Errorf("%s in: got %d bytes that differ from the %d wanted", name, len(in), len(want))
 		}
 		out, err := io.ReadAll(wrap(Encrypt(bytes.NewReader(plain), key, salt)))
-		if err != nil || !bytes.Equal(out, want) {
+		if err != nil {
 			t.Errorf("%s out: %v", name, err)
+		} else if !bytes.Equal(out, want) {
+			t.Errorf("%s out: got %d bytes that differ from the %d wanted", name, len(out), len(want))
 		}
 	}
 	exact := random(Chunk) // EOF comes together with the last byte, or one byte follows
 	for _, n := range []int{0, 1} {
 		body := append(exact[:Chunk:Chunk], exact[:n]...)
-		if got, err := io.ReadAll(Encrypt(iotest.DataErrReader(bytes.NewReader(body)), key, salt)); err != nil || !bytes.Equal(got, encrypt(t, body, key, salt)) {
+		if got, err := io.ReadAll(Encrypt(iotest.DataErrReader(bytes.NewReader(body)), key, salt)); err != nil {
 			t.Errorf("chunk and %d: %v", n, err)
+		} else if want := encrypt(t, body, key, salt); !bytes.Equal(got, want) {
+			t.Errorf("chunk and %d: got %d bytes that differ from the %d wanted", n, len(got), len(want))
 		}
 	}
 	var w bytes.Buffer
 	m := &memory{stored: want}
 	d := Decrypt(m.open, key, Chunk, []Part{{int64(len(plain)), salt}}, 7, Chunk)
-	if n, err := d.WriteTo(&w); err != nil || n != Chunk {
-		t.Errorf("WriteTo: got %d bytes and %v, want %d bytes", n, err, Chunk)
+	if n, err := d.WriteTo(&w); err != nil {
+		t.Errorf("WriteTo: %v", err)
+	} else if n != Chunk {
+		t.Errorf("WriteTo: bytes written = %v, want %v", n, Chunk)
 	}
 	if !bytes.Equal(w.Bytes(), plain[7:7+Chunk]) {
 		t.Errorf("the %d bytes from WriteTo differ from the plaintext at offset 7", w.Len())
@@ -127,7 +138,7 @@ func TestReaders(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := d.Read(make([]byte, 1)); err == nil || err == io.EOF {
-		t.Errorf("Read after Close: %v", err)
+		t.Errorf("Read after Close: error = %v, want a failure other than EOF", err)
 	}
 }
 
@@ -145,10 +156,12 @@ func TestSourceFails(t *testing.T) {
 	failing := func(int64, int64) io.ReadCloser { return &memoryReader{err: errors.New("disk")} }
 	d := Decrypt(failing, key, Chunk, []Part{{10, salt}}, 0, 10)
 	if err := d.Ready(); err == nil || err.Error() != "disk" {
-		t.Errorf("Ready: %v", err)
+		t.Errorf("Ready: error = %v, want the error of the disk", err)
 	}
-	if n, err := d.WriteTo(io.Discard); n != 0 || err == nil {
-		t.Errorf("WriteTo: %d %v", n, err)
+	if n, err := d.WriteTo(io.Discard); n != 0 {
+		t.Errorf("WriteTo: bytes written = %v, want 0", n)
+	} else if err == nil {
+		t.Error("WriteTo: got no error, want one")
 	}
 }
 
@@ -245,8 +258,10 @@ func TestParts(t *testing.T) {
 func TestWrap(t *testing.T) {
 	master, key := random(KeySize), NewDataKey()
 	w := Wrap(master, KindCustomer, "", key)
-	if got, err := Unwrap(master, KindCustomer, "", w); err != nil || got != key {
-		t.Fatalf("%v", err)
+	if got, err := Unwrap(master, KindCustomer, "", w); err != nil {
+		t.Fatal(err)
+	} else if got != key {
+		t.Fatalf("key = %v, want %v", got, key)
 	}
 	if bytes.Equal(w, Wrap(master, KindCustomer, "", key)) {
 		t.Error("wrapping a key twice gives the same bytes, want a new salt each time")
@@ -282,8 +297,11 @@ func FuzzDecrypt(f *testing.F) {
 		}
 		m := &memory{stored: stored}
 		got, err := io.ReadAll(Decrypt(m.open, key, chunk, []Part{{size, salt}}, off, n))
-		if err == nil && int64(len(got)) != n || len(got) > 0 && !bytes.Contains(stored, good) {
-			t.Fatalf("%d bytes, %v", len(got), err)
+		if err == nil && int64(len(got)) != n {
+			t.Fatalf("got %d bytes without an error, want %d", len(got), n)
+		}
+		if len(got) > 0 && !bytes.Contains(stored, good) {
+			t.Fatalf("got %d bytes of forged content, want none (error: %v)", len(got), err)
 		}
 	})
 }

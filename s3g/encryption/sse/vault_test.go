@@ -38,8 +38,10 @@ func TestVault(t *testing.T) {
 	if !strings.HasPrefix(string(wrapped), "vault:v1:") {
 		t.Fatalf("got the ciphertext %q, want the prefix vault:v1:", wrapped)
 	}
-	if got, err := v.Unwrap(t.Context(), id, "Y3R4", wrapped); err != nil || got != key {
-		t.Errorf("%v", err)
+	if got, err := v.Unwrap(t.Context(), id, "Y3R4", wrapped); err != nil {
+		t.Error(err)
+	} else if got != key {
+		t.Errorf("key = %v, want %v", got, key)
 	}
 	if _, err := v.Unwrap(t.Context(), id, "", wrapped); err == nil {
 		t.Error("Unwrap succeeds without the encryption context")
@@ -48,11 +50,15 @@ func TestVault(t *testing.T) {
 		t.Error("Unwrap succeeds with another key")
 	}
 	const arn = "arn:aws:kms:us-east-1:1:key/other"
-	if result, err = v.Wrap(t.Context(), arn, "", key); err != nil || result.KeyID != arn {
-		t.Errorf("%q %v", result.KeyID, err)
+	if result, err = v.Wrap(t.Context(), arn, "", key); err != nil {
+		t.Error(err)
+	} else if result.KeyID != arn {
+		t.Errorf("result.KeyID = %v, want %v", result.KeyID, arn)
 	}
-	if got, err := v.Unwrap(t.Context(), arn, "", result.Ciphertext); err != nil || got != key {
+	if got, err := v.Unwrap(t.Context(), arn, "", result.Ciphertext); err != nil {
 		t.Errorf("by ARN: %v", err)
+	} else if got != key {
+		t.Errorf("by ARN: key = %v, want %v", got, key)
 	}
 	for _, bad := range []string{"root", "gone", "..", "a/..", "a?b", "x/", strings.Repeat("k", 129)} {
 		if _, err := v.Wrap(t.Context(), bad, "", key); !errors.Is(err, sse.ErrKMSKey) {
@@ -70,12 +76,16 @@ func TestVaultFails(t *testing.T) {
 	if err := os.WriteFile(cfg.TokenFile, []byte("s.old"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := v.Wrap(t.Context(), "k", "", sse.DataKey{}); !errors.Is(err, sse.ErrKMSDenied) || strings.Contains(err.Error(), "s.old") {
-		t.Errorf("wrong token: %v", err)
+	if _, err := v.Wrap(t.Context(), "k", "", sse.DataKey{}); !errors.Is(err, sse.ErrKMSDenied) {
+		t.Errorf("wrong token: error = %v, want %v", err, sse.ErrKMSDenied)
+	} else if strings.Contains(err.Error(), "s.old") {
+		t.Errorf("wrong token: error = %v, want it not to contain s.old", err)
 	}
 	sealed := newVault(t, ssetest.Vault(t, true, "k"))
-	if _, err := sealed.Wrap(t.Context(), "k", "", sse.DataKey{}); err == nil || errors.Is(err, sse.ErrKMSKey) {
-		t.Errorf("sealed: %v", err)
+	if _, err := sealed.Wrap(t.Context(), "k", "", sse.DataKey{}); err == nil {
+		t.Error("sealed: got no error, want one")
+	} else if errors.Is(err, sse.ErrKMSKey) {
+		t.Errorf("sealed: error = %v, want an error other than %v", err, sse.ErrKMSKey)
 	}
 	for _, bad := range []sse.VaultConfig{{}, {Address: "vault:8200", TokenFile: cfg.TokenFile}, {Address: "http://h"}, {Address: "http://h", TokenFile: "/no/such"}} {
 		if _, err := sse.NewVault(bad); err == nil {

@@ -52,7 +52,7 @@ func TestTokenIsRenewedAndItsEndIsAnnounced(t *testing.T) {
 				time.Sleep(time.Minute)
 			}
 			if left := time.Until(end); left < 10*time.Minute || left > 20*time.Minute {
-				t.Errorf("renewable %t: %v before the end: %q", renewable, left, v.Expiring(time.Now()))
+				t.Errorf("renewable %t: the warning %q comes %v before the end, want 10 to 20 minutes", renewable, v.Expiring(time.Now()), left)
 			}
 		})
 	}

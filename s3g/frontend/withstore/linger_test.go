@@ -41,8 +41,12 @@ func TestRefusedUploadCanBeRead(t *testing.T) {
 			t.Errorf("%.60q: sending: %v", head, err)
 			continue
 		}
-		if status, _, doc := answerOf(t, c); status < 400 || !strings.Contains(doc, "</Error>") {
-			t.Errorf("%.60q: %d %s", head, status, doc)
+		status, _, doc := answerOf(t, c)
+		if status < 400 {
+			t.Errorf("%.60q: status = %v, want at least 400: %s", head, status, doc)
+		}
+		if !strings.Contains(doc, "</Error>") {
+			t.Errorf("%.60q: doc = %q, want it to contain </Error>", head, doc)
 		}
 	}
 }
@@ -66,8 +70,10 @@ func TestUnreadBodyOverHTTP2(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Error("the server has stopped reading")
 	}
-	if doc, err := io.ReadAll(resp.Body); err != nil || string(doc) != "answer" {
-		t.Errorf("%s %q %v", resp.Proto, doc, err)
+	if doc, err := io.ReadAll(resp.Body); err != nil {
+		t.Errorf("%s: %v", resp.Proto, err)
+	} else if string(doc) != "answer" {
+		t.Errorf("%s: string(doc) = %q, want %q", resp.Proto, doc, "answer")
 	}
 }
 
@@ -80,8 +86,11 @@ func TestRestOfRefusedBody(t *testing.T) {
 	r := bufio.NewReader(c)
 	for range 2 {
 		resp, _ := exchange(t, c, r, fmt.Sprintf("PUT /absent/k HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", len(smuggled), smuggled))
-		if resp.StatusCode != 404 || resp.Close {
-			t.Errorf("%d %v", resp.StatusCode, resp.Header)
+		if resp.StatusCode != 404 {
+			t.Errorf("status = %v, want 404", resp.StatusCode)
+		}
+		if resp.Close {
+			t.Errorf("the connection is closed, want it kept: %v", resp.Header)
 		}
 	}
 	exchange(t, c, r, "PUT /absent/k HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nfew")
@@ -144,8 +153,10 @@ func TestUnverifiedClientsHoldNothing(t *testing.T) {
 		waiting = append(waiting, bufio.NewReader(c))
 	}
 	for _, r := range waiting { // "100 Continue": the gateway waits for the form
-		if line, err := r.ReadString('\n'); err != nil || !strings.Contains(line, "100") {
-			t.Fatalf("%q %v", line, err)
+		if line, err := r.ReadString('\n'); err != nil {
+			t.Fatal(err)
+		} else if !strings.Contains(line, "100") {
+			t.Fatalf("line = %q, want it to contain 100", line)
 		}
 	}
 	if !metric(t, s, `ozone_s3g_queue_used_bytes{datanode="",queue="request_memory"} 0`) {

@@ -35,8 +35,10 @@ func TestLargeDocumentsWaitAndLeaveRoomForSmallRequests(t *testing.T) {
 		})
 		for _, content := range []string{"small", strings.Repeat("l", 2<<20)} {
 			ask(t, "PUT", url+"/k", content)
-			if status, _, body := ask(t, "GET", url+"/k", ""); status != 200 || body != content {
-				t.Errorf("want an object of %d bytes, got %d %.200s", len(content), status, body)
+			if status, _, body := ask(t, "GET", url+"/k", ""); status != 200 {
+				t.Errorf("status = %v, want 200: %.200s", status, body)
+			} else if body != content {
+				t.Errorf("body = %.200q, want the object of %d bytes", body, len(content))
 			}
 		}
 		var sending sync.WaitGroup
@@ -76,7 +78,7 @@ func TestConnectionLimit(t *testing.T) {
 	third := idle()
 	_ = first.SetReadDeadline(time.Now().Add(time.Minute))
 	if _, err := first.Read(make([]byte, 1)); err == nil || strings.Contains(err.Error(), "timeout") {
-		t.Errorf("the first connection lives: %v", err)
+		t.Errorf("the first connection lives: error = %v, want that of a closed connection", err)
 	}
 	testenv.Eventually(t, "the third is idle, too", func() bool { return metric(t, s, "ozone_s3g_connections_idle 2") })
 	for _, c := range []net.Conn{second, third} { // both handle a request now
@@ -155,16 +157,26 @@ func TestAbusiveRequests(t *testing.T) {
 			status, h, body := answerOf(t, c)
 			_ = c.Close()
 			sent.Wait()
-			if status != tc.status || tc.code != "" && !strings.Contains(body, "<Code>"+tc.code+"</Code>") {
-				t.Errorf("%d %.300s", status, body)
+			if status != tc.status {
+				t.Errorf("status = %v, want %v: %.200s", status, tc.status, body)
 			}
-			if status >= 300 && (h.Get("Content-Type") != "application/xml" || h.Get("X-Amz-Request-Id") == "") {
-				t.Errorf("not S3's form: %v", h)
+			if tc.code != "" && !strings.Contains(body, "<Code>"+tc.code+"</Code>") {
+				t.Errorf("body = %q, want the code %s", body, tc.code)
+			}
+			if status >= 300 {
+				if h.Get("Content-Type") != "application/xml" {
+					t.Errorf("not S3's form: Content-Type = %q, want application/xml", h.Get("Content-Type"))
+				}
+				if h.Get("X-Amz-Request-Id") == "" {
+					t.Errorf("not S3's form: X-Amz-Request-Id = %q, want one", h.Get("X-Amz-Request-Id"))
+				}
 			}
 		})
 	}
-	if status, _, body := ask(t, "GET", url+"/bucket/k", ""); status != 200 || body != "value" {
-		t.Errorf("afterwards: %d %s", status, body)
+	if status, _, body := ask(t, "GET", url+"/bucket/k", ""); status != 200 {
+		t.Errorf("afterwards: status = %v, want 200: %s", status, body)
+	} else if body != "value" {
+		t.Errorf("afterwards: body = %q, want %q", body, "value")
 	}
 }
 

@@ -34,8 +34,11 @@ func TestStalledClient(t *testing.T) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	body, _ := io.ReadAll(resp.Body)
-	if resp.StatusCode != 400 || !strings.Contains(string(body), "<Code>RequestTimeout</Code>") {
-		t.Fatalf("%d %s", resp.StatusCode, body)
+	if resp.StatusCode != 400 {
+		t.Fatalf("status = %v, want 400: %s", resp.StatusCode, body)
+	}
+	if !strings.Contains(string(body), "<Code>RequestTimeout</Code>") {
+		t.Fatalf("body = %q, want it to contain <Code>RequestTimeout</Code>", body)
 	}
 	if status, _, _ := ask(t, "GET", url+"/bucket/k", ""); status != 404 {
 		t.Errorf("stored: %d", status)
@@ -161,8 +164,12 @@ func TestSlowLoris(t *testing.T) {
 	defer close(stop)
 	testenv.Eventually(t, "they are connected", func() bool { return !metric(t, s, "ozone_s3g_connections 1") })
 	for range 20 {
-		if status, _, body := ask(t, "GET", url+"/bucket/k", ""); status != 200 || body != "value" {
-			t.Fatalf("others: %d %s", status, body)
+		status, _, body := ask(t, "GET", url+"/bucket/k", "")
+		if status != 200 {
+			t.Fatalf("others: status = %v, want 200: %s", status, body)
+		}
+		if body != "value" {
+			t.Fatalf("others: body = %q, want %q", body, "value")
 		}
 	}
 	testenv.Eventually(t, "all are shed", func() bool {

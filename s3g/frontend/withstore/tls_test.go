@@ -87,8 +87,10 @@ func TestTLS(t *testing.T) {
 		bucket := fmt.Sprintf("%s/bucket%d", url, major)
 		content := strings.Repeat("0123456789abcdef", 1<<17) // 2 MiB
 		do(t, c, "PUT", bucket, nil)
-		if resp, body := do(t, c, "PUT", bucket+"/k", strings.NewReader(content), "Expect", "100-continue"); resp.StatusCode != 200 || resp.ProtoMajor != major {
-			t.Fatalf("HTTP/%d: %d %s %s", major, resp.StatusCode, resp.Proto, body)
+		if resp, body := do(t, c, "PUT", bucket+"/k", strings.NewReader(content), "Expect", "100-continue"); resp.StatusCode != 200 {
+			t.Fatalf("HTTP/%d: status = %v, want 200: %s", major, resp.StatusCode, body)
+		} else if resp.ProtoMajor != major {
+			t.Fatalf("HTTP/%d: protocol version = %v, want %v", major, resp.ProtoMajor, major)
 		}
 		if resp, body := do(t, c, "PUT", bucket+"/unknown", io.MultiReader(strings.NewReader("of unknown length"))); resp.StatusCode != 200 {
 			t.Errorf("HTTP/%d: length unknown: %d %s", major, resp.StatusCode, body)
@@ -96,14 +98,18 @@ func TestTLS(t *testing.T) {
 		if resp, body := do(t, c, "PUT", bucket+"/empty", nil, "Expect", "100-continue"); resp.StatusCode != 200 {
 			t.Errorf("HTTP/%d: empty: %d %s", major, resp.StatusCode, body)
 		}
-		if resp, body := do(t, c, "GET", bucket+"/k", nil); body != content || resp.ContentLength != int64(len(content)) {
-			t.Errorf("HTTP/%d: %d bytes", major, len(body))
+		if resp, body := do(t, c, "GET", bucket+"/k", nil); body != content {
+			t.Errorf("HTTP/%d: got %d bytes that differ from the %d written", major, len(body), len(content))
+		} else if resp.ContentLength != int64(len(content)) {
+			t.Errorf("HTTP/%d: resp.ContentLength = %v, want %v", major, resp.ContentLength, len(content))
 		}
 		if resp, _ := do(t, c, "HEAD", bucket+"/k", nil); resp.ContentLength != int64(len(content)) {
 			t.Errorf("HTTP/%d: HEAD: %d", major, resp.ContentLength)
 		}
-		if resp, body := do(t, c, "GET", bucket+"/absent", strings.NewReader("a body"), "Range", "bytes=0-1"); resp.StatusCode != 404 || !strings.Contains(body, "NoSuchKey") {
-			t.Errorf("HTTP/%d: %d %s", major, resp.StatusCode, body)
+		if resp, body := do(t, c, "GET", bucket+"/absent", strings.NewReader("a body"), "Range", "bytes=0-1"); resp.StatusCode != 404 {
+			t.Errorf("HTTP/%d: status = %v, want 404: %s", major, resp.StatusCode, body)
+		} else if !strings.Contains(body, "NoSuchKey") {
+			t.Errorf("HTTP/%d: body = %q, want it to contain NoSuchKey", major, body)
 		}
 		if resp, _ := do(t, c, "POST", bucket+"/m?uploads", nil); resp.StatusCode != 200 {
 			t.Errorf("HTTP/%d: create: %d", major, resp.StatusCode)
@@ -164,7 +170,7 @@ func TestHTTP2Windows(t *testing.T) {
 			}
 			_ = resp.Body.Close()
 			if resp.StatusCode != 200 {
-				t.Error("the client could not send everything")
+				t.Errorf("the client could not send everything: status = %v, want 200", resp.StatusCode)
 			}
 		})
 	}
@@ -180,8 +186,11 @@ func TestTLSConfig(t *testing.T) {
 	cfg.HTTPAddress, cfg.HTTPSAddress, cfg.AdminAddress = "", "127.0.0.1:0", ""
 	store := newStore(t)
 	s, err := s3g.Open(cfg, store, zerolog.Nop())
-	if err != nil || s.HTTPSAddr() != "" {
-		t.Fatalf("%q without certificate: %v", s.HTTPSAddr(), err)
+	if err != nil {
+		t.Fatalf("without a certificate: %v", err)
+	}
+	if got := s.HTTPSAddr(); got != "" {
+		t.Fatalf("without a certificate: HTTPS address = %q, want none", got)
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
@@ -206,8 +215,11 @@ func TestStalledTLS(t *testing.T) {
 	url := "https://" + s.HTTPSAddr()
 	for major, c := range map[int]*http.Client{1: tlsClient(t, false), 2: tlsClient(t, true)} {
 		resp, err := c.Get(url + "/bucket/k")
-		if err != nil || resp.ProtoMajor != major {
+		if err != nil {
 			t.Fatal(err)
+		}
+		if resp.ProtoMajor != major {
+			t.Fatalf("protocol version = %v, want %v", resp.ProtoMajor, major)
 		}
 		testenv.Eventually(t, fmt.Sprintf("HTTP/%d: the stalled reader is dropped", major), func() bool {
 			_, _, body := ask(t, "GET", "http://"+s.AdminAddr()+"/metrics", "")
@@ -228,8 +240,11 @@ func TestStalledTLS(t *testing.T) {
 		if resp, err = c.Do(req); err == nil {
 			text, _ := io.ReadAll(resp.Body)
 			_ = resp.Body.Close()
-			if resp.StatusCode != 400 || !strings.Contains(string(text), "RequestTimeout") {
-				t.Errorf("HTTP/%d: %d %s", major, resp.StatusCode, text)
+			if resp.StatusCode != 400 {
+				t.Errorf("HTTP/%d: status = %v, want 400: %s", major, resp.StatusCode, text)
+			}
+			if !strings.Contains(string(text), "RequestTimeout") {
+				t.Errorf("HTTP/%d: text = %q, want it to contain RequestTimeout", major, text)
 			}
 		}
 		_ = stop.Close()

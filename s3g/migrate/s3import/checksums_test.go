@@ -46,8 +46,12 @@ func TestEveryChecksumIsKept(t *testing.T) {
 	for _, algorithm := range payload.Algorithms() {
 		for _, key := range []string{"whole/" + algorithm, "parts/" + algorithm} {
 			head, name := s3client.Request{Method: "HEAD", Key: key, Header: http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}}, payload.Header(algorithm)
-			if want, got := send(s.options.From, head).Get(name), send(s.options.To, head).Get(name); want == "" || got != want {
-				t.Errorf("%s: %q, want %q", key, got, want)
+			want, got := send(s.options.From, head).Get(name), send(s.options.To, head).Get(name)
+			if want == "" {
+				t.Errorf("%s: the original has no checksum", key)
+			}
+			if got != want {
+				t.Errorf("%s: checksum of the copy = %q, want %q", key, got, want)
 			}
 		}
 	}

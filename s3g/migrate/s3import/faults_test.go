@@ -86,8 +86,10 @@ func TestDamagedPartIsNotImported(t *testing.T) {
 		}
 		return damaged
 	})
-	if _, err := s.run(t.Context()); err == nil || listing(t, s.to, "bkt") != nil {
-		t.Errorf("the damaged object was imported: %v", err)
+	if _, err := s.run(t.Context()); err == nil {
+		t.Error("the import of a damaged object got no error, want one")
+	} else if got := listing(t, s.to, "bkt"); got != nil {
+		t.Errorf("imported objects = %v, want none", got)
 	}
 }
 

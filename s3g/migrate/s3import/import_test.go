@@ -81,8 +81,11 @@ func (s *stores) must() *s3import.Progress {
 // differs runs an import that must end with these differences. They are sorted, and may lack the end of their lines.
 func (s *stores) differs(want ...string) {
 	s.t.Helper()
-	if _, err := s.run(s.t.Context()); !errors.Is(err, s3import.Incomplete) || !slices.EqualFunc(s.problems, want, strings.HasPrefix) {
-		s.t.Fatalf("%v:\n%s", err, strings.Join(s.problems, "\n"))
+	if _, err := s.run(s.t.Context()); !errors.Is(err, s3import.Incomplete) {
+		s.t.Fatalf("error = %v, want %v; differences: %q", err, s3import.Incomplete, s.problems)
+	}
+	if !slices.EqualFunc(s.problems, want, strings.HasPrefix) {
+		s.t.Fatalf("got the differences\n%s\nwant\n%s", strings.Join(s.problems, "\n"), strings.Join(want, "\n"))
 	}
 }
 
@@ -122,8 +125,11 @@ func listing(t *testing.T, c *minio.Core, bucket string) (out []string) {
 func (s *stores) same(bucket string) {
 	s.t.Helper()
 	from, to := listing(s.t, s.from, bucket), listing(s.t, s.to, bucket)
-	if !slices.Equal(from, to) || len(from) == 0 {
-		s.t.Errorf("%s:\nsource      %s\ndestination %s", bucket, strings.Join(from, "\n            "), strings.Join(to, "\n            "))
+	if !slices.Equal(from, to) {
+		s.t.Errorf("%s: the destination has\n%s\nwant, as in the source,\n%s", bucket, strings.Join(to, "\n"), strings.Join(from, "\n"))
+	}
+	if len(from) == 0 {
+		s.t.Errorf("%s: the source is empty, want objects to compare", bucket)
 	}
 }
 
@@ -184,8 +190,10 @@ func TestObjects(t *testing.T) {
 		t.Errorf("got the metadata %v, want a Colour", got.UserMetadata)
 	}
 	tagged, err := s.to.GetObjectTagging(t.Context(), "photos", "rich", minio.GetObjectTaggingOptions{})
-	if err != nil || tagged.ToMap()["a b"] != "c=d@e" {
-		t.Errorf("tags %v, %v", tagged, err)
+	if err != nil {
+		t.Error(err)
+	} else if got := tagged.ToMap()["a b"]; got != "c=d@e" {
+		t.Errorf("the tag 'a b' = %q, want %q", got, "c=d@e")
 	}
 
 	// A second import copies nothing. The next one copies only objects that have changed, or
@@ -209,11 +217,15 @@ func TestObjects(t *testing.T) {
 	s.differs("kept object photos/dir/x: ", "kept object photos/only here: ")
 	put(t, s.from, "photos", "rich", "changed again", rich)
 	s.options.Accept = []string{"kept *"}
-	if p := s.must(); p.Copied.Load() != 1 || p.Present.Load() != int64(len(keys)) {
-		t.Errorf("the last import copied %d and found %d", p.Copied.Load(), p.Present.Load())
+	if p := s.must(); p.Copied.Load() != 1 {
+		t.Errorf("the last import: Copied = %v, want 1", p.Copied.Load())
+	} else if p.Present.Load() != int64(len(keys)) {
+		t.Errorf("the last import: Present = %v, want %v", p.Present.Load(), len(keys))
 	}
-	if o, err := s.to.StatObject(t.Context(), "photos", "dir/x", minio.StatObjectOptions{}); err != nil || o.Size != int64(len("newer here")) {
-		t.Errorf("the object that is newer here: %+v, %v", o, err)
+	if o, err := s.to.StatObject(t.Context(), "photos", "dir/x", minio.StatObjectOptions{}); err != nil {
+		t.Errorf("the object that is newer here: %v", err)
+	} else if o.Size != int64(len("newer here")) {
+		t.Errorf("the object that is newer here: o.Size = %v, want %v", o.Size, len("newer here"))
 	}
 }
 
@@ -239,8 +251,12 @@ func TestVersions(t *testing.T) {
 	put(t, s.from, "docs", "k", "two", minio.PutObjectOptions{})
 	put(t, s.from, "docs", "deleted", "y", minio.PutObjectOptions{})
 	remove("deleted")
-	if p := s.must(); p.Copied.Load() != 3 || p.Present.Load() != 9 {
-		t.Errorf("the second import copied %d and found %d", p.Copied.Load(), p.Present.Load())
+	p := s.must()
+	if p.Copied.Load() != 3 {
+		t.Errorf("the second import: Copied = %v, want 3", p.Copied.Load())
+	}
+	if p.Present.Load() != 9 {
+		t.Errorf("the second import: Present = %v, want 9", p.Present.Load())
 	}
 	s.same("docs")
 }
@@ -254,8 +270,10 @@ func TestMultipart(t *testing.T) {
 	put(t, s.from, "big", "one part", content, minio.PutObjectOptions{DisableMultipart: true})
 	p := s.must()
 	s.same("big")
-	if p.CopiedBytes.Load() != int64(2*len(content)) || p.Unchecked.Load() != 0 {
-		t.Errorf("copied %d bytes, %d unchecked", p.CopiedBytes.Load(), p.Unchecked.Load())
+	if p.CopiedBytes.Load() != int64(2*len(content)) {
+		t.Errorf("CopiedBytes = %v, want %v", p.CopiedBytes.Load(), 2*len(content))
+	} else if p.Unchecked.Load() != 0 {
+		t.Errorf("Unchecked = %v, want 0", p.Unchecked.Load())
 	}
 	for _, key := range []string{"three parts", "one part"} {
 		body, info, _, err := s.to.GetObject(t.Context(), "big", key, minio.GetObjectOptions{})
@@ -263,11 +281,18 @@ func TestMultipart(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := io.ReadAll(body)
-		if err != nil || string(got) != content {
-			t.Errorf("%s: %d bytes, %v", key, len(got), err)
+		if err != nil {
+			t.Errorf("%s: %v", key, err)
+		} else if string(got) != content {
+			t.Errorf("%s: got %d bytes that differ from the %d written", key, len(got), len(content))
 		}
-		if key == "three parts" && (!strings.HasSuffix(info.ETag, "-3") || info.UserMetadata["A"] != "b") {
-			t.Errorf("%+v", info)
+		if key == "three parts" {
+			if !strings.HasSuffix(info.ETag, "-3") {
+				t.Errorf("ETag = %q, want it to end with -3", info.ETag)
+			}
+			if info.UserMetadata["A"] != "b" {
+				t.Errorf("metadata A = %q, want %q", info.UserMetadata["A"], "b")
+			}
 		}
 	}
 }
@@ -321,8 +346,10 @@ func TestAppended(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer body.Close()
-	if got, err := io.ReadAll(body); string(got) != "first second third" || err != nil {
-		t.Errorf("%q, %v", got, err)
+	if got, err := io.ReadAll(body); err != nil {
+		t.Error(err)
+	} else if string(got) != "first second third" {
+		t.Errorf("got %q, want %q", got, "first second third")
 	}
 }
 
@@ -417,8 +444,11 @@ func TestSettingsOfOtherStores(t *testing.T) {
 	s.options.Accept = s.problems
 	s.must()
 	rules, err := s.to.GetBucketLifecycle(t.Context(), "bkt")
-	if err != nil || len(rules.Rules) != 1 {
-		t.Fatalf("rules %+v, %v", rules, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(rules.Rules) != 1 {
+		t.Fatalf("got the rules %v, want 1", rules.Rules)
 	}
 	rule := rules.Rules[0]
 	if got, want := rule.ID, "a&b"; got != want {
@@ -510,16 +540,21 @@ func TestSourceFails(t *testing.T) {
 	})
 	s.options.Patience = 2 * time.Second
 	p, err := s.run(t.Context())
-	if !errors.Is(err, ozerr.Unavailable) || len(s.problems) > 0 {
-		t.Fatalf("%v, problems %s", err, s.problems)
+	if !errors.Is(err, ozerr.Unavailable) {
+		t.Fatalf("error = %v, want %v", err, ozerr.Unavailable)
+	}
+	if len(s.problems) > 0 {
+		t.Fatalf("got the problems %v, want none", s.problems)
 	}
 	first := p.Copied.Load()
 	if first == 0 || first >= objects {
-		t.Fatalf("copied %d objects", first)
+		t.Fatalf("copied %d objects, want some but not all of %d", first, objects)
 	}
 	s.options.From.URL = direct
-	if p := s.must(); p.Copied.Load() != objects-first || p.Present.Load() != first {
-		t.Errorf("the second import copied %d, want %d", p.Copied.Load(), objects-first)
+	if p := s.must(); p.Copied.Load() != objects-first {
+		t.Errorf("the second import: Copied = %v, want %v", p.Copied.Load(), objects-first)
+	} else if p.Present.Load() != first {
+		t.Errorf("the second import: Present = %v, want %v", p.Present.Load(), first)
 	}
 	s.same("bkt")
 }
@@ -546,8 +581,10 @@ func TestUnreadableObject(t *testing.T) {
 	})
 	s.options.Patience = 2 * time.Second
 	s.differs("missing object bkt/bad: InvalidObjectState: It is archived.", "missing object bkt/worse: BadDigest")
-	if l := listing(t, s.to, "bkt"); len(l) != 1 || !strings.HasPrefix(l[0], "good ") {
-		t.Errorf("%s", l)
+	if l := listing(t, s.to, "bkt"); len(l) != 1 {
+		t.Errorf("got the objects %v, want 1", l)
+	} else if !strings.HasPrefix(l[0], "good ") {
+		t.Errorf("object = %q, want it to start with %q", l[0], "good ")
 	}
 }
 
@@ -575,8 +612,10 @@ func TestChangesDuringTheImport(t *testing.T) {
 	})
 	s.differs("kept object bkt/switched: ")
 	for key, size := range map[string]int{"changes": len("new content"), "switched": len("written by a client")} {
-		if o, err := s.to.StatObject(t.Context(), "bkt", key, minio.StatObjectOptions{}); err != nil || o.Size != int64(size) {
-			t.Errorf("%s: %d bytes, %v", key, o.Size, err)
+		if o, err := s.to.StatObject(t.Context(), "bkt", key, minio.StatObjectOptions{}); err != nil {
+			t.Errorf("%s: %v", key, err)
+		} else if o.Size != int64(size) {
+			t.Errorf("%s: o.Size = %v, want %v", key, o.Size, size)
 		}
 	}
 }
@@ -627,8 +666,10 @@ func TestNoAccess(t *testing.T) {
 		From: s3import.Endpoint{URL: source.Endpoint(), AccessKey: "alice", SecretKey: source.Secret(t, "alice") + "x"},
 		To:   s3import.Endpoint{URL: source.Endpoint(), AccessKey: "alice", SecretKey: "x"}, Patience: time.Second,
 	}}
-	if _, err := s.run(t.Context()); !errors.Is(err, ozerr.PermissionDenied) || !strings.Contains(err.Error(), "SignatureDoesNotMatch") {
-		t.Error(err)
+	if _, err := s.run(t.Context()); !errors.Is(err, ozerr.PermissionDenied) {
+		t.Errorf("error = %v, want %v", err, ozerr.PermissionDenied)
+	} else if !strings.Contains(err.Error(), "SignatureDoesNotMatch") {
+		t.Errorf("error = %v, want it to contain SignatureDoesNotMatch", err)
 	}
 	s.options.From.URL = "localhost:9000"
 	if _, err := s.run(t.Context()); !errors.Is(err, ozerr.InvalidArgument) {
@@ -703,8 +744,10 @@ func TestRemovals(t *testing.T) {
 	s.options.DryRun, s.options.Accept = false, []string{"extra object bkt/accepted"}
 	s.differs("deleted bucket gone", "deleted object bkt/k", "deleted object gone/k", "deleted object used/k", "deleted setting policy of bkt",
 		"extra bucket used: BucketNotEmpty", "extra object bkt/accepted", "kept object bkt/client")
-	if a, b := listing(t, s.to, "bkt"), listing(t, s.to, "used"); len(a) != 2 || len(b) != 1 {
-		t.Errorf("left: %q %q", a, b)
+	if a, b := listing(t, s.to, "bkt"), listing(t, s.to, "used"); len(a) != 2 {
+		t.Errorf("bkt has %q left, want 2 objects", a)
+	} else if len(b) != 1 {
+		t.Errorf("used has %q left, want 1 object", b)
 	}
 }
 
@@ -725,8 +768,12 @@ func TestChangesInPlace(t *testing.T) {
 		t.Error(s.problems)
 	}
 	s.options.Overwrite = true
-	if p := s.must(); p.Updated.Load() != 1 || p.Copied.Load() != 0 {
-		t.Errorf("updated %d, copied %d", p.Updated.Load(), p.Copied.Load())
+	p := s.must()
+	if p.Updated.Load() != 1 {
+		t.Errorf("Updated = %v, want 1", p.Updated.Load())
+	}
+	if p.Copied.Load() != 0 {
+		t.Errorf("Copied = %v, want 0", p.Copied.Load())
 	}
 }
 
@@ -766,11 +813,13 @@ func TestDistantRetention(t *testing.T) {
 	if strings.Count(strings.Join(s.problems, "\n"), "retention is shortened to 2262-04-11") != 1 {
 		t.Errorf("the import reports %q", s.problems)
 	}
-	if _, until, err := s.to.GetObjectRetention(ctx, "bkt", "k", ""); err != nil || until.Year() != 2262 {
-		t.Errorf("the copy is locked until %v: %v", until, err)
+	if _, until, err := s.to.GetObjectRetention(ctx, "bkt", "k", ""); err != nil {
+		t.Error(err)
+	} else if until.Year() != 2262 {
+		t.Errorf("the copy is locked until %v, want the year 2262", until)
 	}
 	if p := s.must(); p.Updated.Load() != 0 {
-		t.Error("the second import has changed the copy")
+		t.Errorf("the second import: Updated = %v, want 0", p.Updated.Load())
 	}
 }
 

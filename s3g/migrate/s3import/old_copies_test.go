@@ -214,8 +214,10 @@ func TestRefusedPolicyEndsTheOldOne(t *testing.T) {
 	})
 	s.options.Overwrite = true
 	s.differs("missing setting policy of bkt: MalformedPolicy")
-	if left, err := s.to.Client.GetBucketPolicy(ctx, "bkt"); err != nil || left != "" {
-		t.Errorf("got the policy %q and %v, want no policy", left, err)
+	if left, err := s.to.Client.GetBucketPolicy(ctx, "bkt"); err != nil {
+		t.Error(err)
+	} else if left != "" {
+		t.Errorf("policy = %q, want none", left)
 	}
 	if want := "the earlier one was removed"; !strings.HasSuffix(s.problems[0], want) {
 		t.Errorf("got the report %q, want it to end with %q", s.problems[0], want)

@@ -50,11 +50,13 @@ func TestRestoreLeavesAnExistingBucketAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.run(t.Context()); err == nil || !strings.Contains(err.Error(), "bucket docs exists") {
-		t.Errorf("the restore has returned %v", err)
+		t.Errorf("the restore: error = %v, want it to contain %q", err, "bucket docs exists")
 	}
 	policy, err := s.to.GetBucketPolicy(t.Context(), "docs")
-	if objects := listing(t, s.to, "docs"); minio.ToErrorResponse(err).Code != "NoSuchBucketPolicy" || objects != nil {
-		t.Errorf("the bucket has the policy %q and the objects %q: %v", policy, objects, err)
+	if objects := listing(t, s.to, "docs"); minio.ToErrorResponse(err).Code != "NoSuchBucketPolicy" {
+		t.Errorf("got the policy %q and the error %v, want NoSuchBucketPolicy", policy, err)
+	} else if objects != nil {
+		t.Errorf("objects = %v, want none", objects)
 	}
 }
 
@@ -74,8 +76,10 @@ func TestRestoreKeepsAReplicaThatArrivesMeanwhile(t *testing.T) {
 		return false
 	})
 	s.differs("note on setting policy", "outdated object docs/key")
-	if got := listing(t, s.to, "docs"); len(got) != 1 || !strings.HasPrefix(got[0], "key 5 ") {
-		t.Errorf("the bucket has %q", got)
+	if got := listing(t, s.to, "docs"); len(got) != 1 {
+		t.Errorf("got the objects %v, want 1", got)
+	} else if !strings.HasPrefix(got[0], "key 5 ") {
+		t.Errorf("object = %q, want it to start with %q", got[0], "key 5 ")
 	}
 }
 

@@ -39,8 +39,10 @@ func TestHiddenLocks(t *testing.T) {
 	})
 	s.options.Overwrite = true
 	s.differs("missing object bkt/new (version ", "unchecked object bkt/old: Forbidden: The key for "+s.options.From.URL+" needs")
-	if hold, err := s.to.GetObjectLegalHold(ctx, "bkt", "old", minio.GetObjectLegalHoldOptions{}); err != nil || *hold != minio.LegalHoldEnabled {
-		t.Errorf("the legal hold was lifted: %v", err)
+	if hold, err := s.to.GetObjectLegalHold(ctx, "bkt", "old", minio.GetObjectLegalHoldOptions{}); err != nil {
+		t.Error(err)
+	} else if *hold != minio.LegalHoldEnabled {
+		t.Errorf("legal hold = %v, want %v", *hold, minio.LegalHoldEnabled)
 	}
 	s.options.From.Transport, s.options.To.Transport = nil, s.options.From.Transport
 	s.differs("unchecked object bkt/new: Forbidden: The key for "+s.options.To.URL, "unchecked object bkt/old: Forbidden")
@@ -88,8 +90,11 @@ func TestWrongSource(t *testing.T) {
 	s.from = clientOf(t, s.options.From)
 	refused := func() {
 		t.Helper()
-		if _, err := s.run(t.Context()); !errors.Is(err, ozerr.InvalidArgument) || len(listing(t, s.to, "bkt")) != 1 {
-			t.Fatalf("%v: %q", err, s.problems)
+		if _, err := s.run(t.Context()); !errors.Is(err, ozerr.InvalidArgument) {
+			t.Fatalf("error = %v, want %v; problems: %q", err, ozerr.InvalidArgument, s.problems)
+		}
+		if left := listing(t, s.to, "bkt"); len(left) != 1 {
+			t.Fatalf("the destination has %q, want one object", left)
 		}
 	}
 	refused()
@@ -110,7 +115,9 @@ func TestImportFromItself(t *testing.T) {
 	s.makeBucket("bkt", true)
 	put(t, s.from, "bkt", "k", "x", minio.PutObjectOptions{})
 	s.options.To.URL = proxy(t, s.options.From.URL, func(http.ResponseWriter, *http.Request) bool { return false })
-	if _, err := s.run(t.Context()); !errors.Is(err, ozerr.InvalidArgument) || len(listing(t, s.from, "bkt")) != 1 {
-		t.Errorf("%v: %q", err, s.problems)
+	if _, err := s.run(t.Context()); !errors.Is(err, ozerr.InvalidArgument) {
+		t.Errorf("error = %v, want %v; problems: %q", err, ozerr.InvalidArgument, s.problems)
+	} else if left := listing(t, s.from, "bkt"); len(left) != 1 {
+		t.Errorf("the source has %q, want one version", left)
 	}
 }

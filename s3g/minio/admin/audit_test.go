@@ -114,8 +114,11 @@ func TestAuditLog(t *testing.T) {
 	logs["file"], logs["webhook"] = string(written), received.text.String()
 	for where, log := range logs {
 		for i, words := range append(changes, others...) {
-			if want := where != "default" || i < len(changes); hasLine(log, words) != want || strings.Contains(log, password) {
-				t.Errorf("%s: a line with %s is expected: %t\n%s", where, words, want, log)
+			if want := where != "default" || i < len(changes); hasLine(log, words) != want {
+				t.Errorf("%s: has a line with %s: got %t, want %t\n%s", where, words, !want, want, log)
+			}
+			if strings.Contains(log, password) {
+				t.Errorf("%s: the log contains the password:\n%s", where, log)
 			}
 		}
 	}

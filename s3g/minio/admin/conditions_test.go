@@ -61,8 +61,11 @@ func checkConditions(e *endpoint) {
 	for i, c := range cases {
 		response, body := e.send(sets[i].signer(), c.probe)
 		denied := bytes.Contains(body, []byte("<Code>AccessDenied<"))
-		if denied == c.allowed || (!denied && response.StatusCode != http.StatusOK) {
-			e.t.Errorf("%s %s %s: %s: %d %s", c.effect, c.operator, c.key, strings.Split(c.request, "&")[0], response.StatusCode, body)
+		if denied == c.allowed {
+			e.t.Errorf("%s %s %s: %s: allowed = %t, want %t: %s", c.effect, c.operator, c.key, strings.Split(c.request, "&")[0], !denied, c.allowed, body)
+		}
+		if !denied && response.StatusCode != http.StatusOK {
+			e.t.Errorf("%s %s %s: %s: status = %v, want %v: %s", c.effect, c.operator, c.key, strings.Split(c.request, "&")[0], response.StatusCode, http.StatusOK, body)
 		}
 	}
 }

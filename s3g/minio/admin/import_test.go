@@ -97,8 +97,11 @@ func exported(t *testing.T) []byte {
 	t.Helper()
 	top := filepath.Join("..", "api", "testdata")
 	files, err := filepath.Glob(filepath.Join(top, "iam-assets", "*"))
-	if err != nil || len(files) != 7 {
-		t.Fatal(files, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(files) != 7 {
+		t.Fatalf("got the files %v, want 7", files)
 	}
 	var all []api.Document
 	for _, name := range files {
@@ -239,12 +242,16 @@ func TestImportChangedBuiltInPolicyWithoutUsers(t *testing.T) {
 	if !strings.Contains(policy, "public/*") {
 		t.Errorf("the imported policy: %s", policy)
 	}
-	if all := s.export().Policies; len(all) != 1 || !bytes.Contains(all["readonly"], []byte("public/*")) {
-		t.Errorf("the exported policies: %s", all)
+	if all := s.export().Policies; len(all) != 1 {
+		t.Errorf("the exported policies: got %s, want one", all)
+	} else if !bytes.Contains(all["readonly"], []byte("public/*")) {
+		t.Errorf("the exported policies: readonly = %q, want it to contain public/*", all["readonly"])
 	}
 	users.Policies["readonly"] = newStore(t, "root").admin("GET", "info-canned-policy?name=readonly", "")
-	if left := s.loadUsers(users); left != nil || bytes.Contains(s.export().Policies["readonly"], []byte("public/*")) {
-		t.Errorf("the copy stays although MinIO has the original again; differences: %q", left)
+	if left := s.loadUsers(users); left != nil {
+		t.Errorf("differences = %v, want none", left)
+	} else if got := s.export().Policies["readonly"]; bytes.Contains(got, []byte("public/*")) {
+		t.Errorf("the copy stays although MinIO has the original again: %s", got)
 	}
 }
 
@@ -270,8 +277,10 @@ func TestExportPolicyWithComma(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.loadUsers(api.NewIAM()) // the gateway reads the changes
-	if export := s.export(); len(export.UserPolicies) > 0 || export.Users["app"].Status != api.Disabled {
-		t.Errorf("the user is %s and has %v", export.Users["app"].Status, export.UserPolicies)
+	if export := s.export(); len(export.UserPolicies) > 0 {
+		t.Errorf("got the user policies %v, want none", export.UserPolicies)
+	} else if export.Users["app"].Status != api.Disabled {
+		t.Errorf("status of the user = %v, want %v", export.Users["app"].Status, api.Disabled)
 	}
 }
 
@@ -332,16 +341,22 @@ func TestImportSecretOfDisabledKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if k := export.Keys["KEY"]; k.Status != api.Off || k.SecretKey != "rotated-secret" {
-		t.Errorf("for Mini Ozone: %+v", k)
+	k := export.Keys["KEY"]
+	if k.Status != api.Off {
+		t.Errorf("for Mini Ozone: k.Status = %v, want %v", k.Status, api.Off)
+	}
+	if k.SecretKey != "rotated-secret" {
+		t.Errorf("for Mini Ozone: k.SecretKey = %q, want rotated-secret", k.SecretKey)
 	}
 	z := s.admin("GET", "export-iam", "")
 	files, err := zip.NewReader(bytes.NewReader(z), int64(len(z)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if keys, err := fs.ReadFile(files, "iam-assets/svcaccts.json"); !bytes.Contains(keys, []byte(`"off"`)) || bytes.Contains(keys, []byte("rotated")) {
-		t.Errorf("for MinIO: %s, %v", keys, err)
+	if keys, err := fs.ReadFile(files, "iam-assets/svcaccts.json"); !bytes.Contains(keys, []byte(`"off"`)) {
+		t.Errorf("for MinIO: keys = %s, want one that is off (error: %v)", keys, err)
+	} else if bytes.Contains(keys, []byte("rotated")) {
+		t.Errorf("for MinIO: keys = %q, want it not to contain rotated", keys)
 	}
 
 	// The name goes to a key that cannot be copied.
@@ -408,8 +423,11 @@ func TestImportDryRun(t *testing.T) {
 	}
 	for _, want := range []string{"missing user new", "different user bob", "extra user app", "extra policy app-photos",
 		"extra access key PAUSED0123456789ABCD", "extra access key ROOTKEY0123456789ABC"} {
-		if !slices.Contains(got, want) || slices.Contains(got, "extra user minioadmin") {
-			t.Errorf("%q is missing in %q", want, got)
+		if !slices.Contains(got, want) {
+			t.Errorf("differences = %q, want it to contain %q", got, want)
+		}
+		if slices.Contains(got, "extra user minioadmin") {
+			t.Errorf("differences = %q, want it not to contain %q", got, "extra user minioadmin")
 		}
 	}
 	s.gets("new", "password", "GET /photos/a", 403)
@@ -583,8 +601,10 @@ func TestDisabledGroup(t *testing.T) {
 
 	zipped = s.admin("GET", "export-iam", "")
 	files, err := api.Unzip(zipped)
-	if forMinIO := string(files["iam-assets/users.json"]); err != nil || !strings.Contains(forMinIO, api.Disabled) {
-		t.Errorf("users for MinIO: %s, %v", forMinIO, err)
+	if forMinIO := string(files["iam-assets/users.json"]); err != nil {
+		t.Error(err)
+	} else if !strings.Contains(forMinIO, api.Disabled) {
+		t.Errorf("users for MinIO = %q, want it to contain %q", forMinIO, api.Disabled)
 	}
 	if d := s.load(zipped, "").Differences; d != nil {
 		t.Errorf("the store differs from its export: %v", d)

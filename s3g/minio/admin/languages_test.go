@@ -38,8 +38,10 @@ func TestStarOnOneBucket(t *testing.T) {
 	tenant := policySet{Name: "tenant", User: policyWith(`{"Effect":"Allow","Action":"*","Resource":["arn:aws:s3:::one/*"]}`)}
 	first.create([]policySet{tenant})
 	export := first.must("GET "+adminPath+"export-iam", "")
-	if all, err := api.ReadIAM(export); err != nil || !strings.Contains(string(all.Policies["tenant"]), `"Action":["s3:*"]`) {
-		t.Errorf("%v: %s", err, all.Policies["tenant"])
+	if all, err := api.ReadIAM(export); err != nil {
+		t.Error(err)
+	} else if !strings.Contains(string(all.Policies["tenant"]), `"Action":["s3:*"]`) {
+		t.Errorf("policy = %q, want it to contain %q", all.Policies["tenant"], `"Action":["s3:*"]`)
 	}
 	second.must("PUT "+adminPath+"import-iam", string(export))
 	for _, e := range []*endpoint{first, second} {
@@ -64,11 +66,16 @@ func TestExportOfAWSLanguage(t *testing.T) {
 	export := from.admin("GET", "export-iam", "")
 	files, err := api.Unzip(export)
 	policies := string(files["iam-assets/policies.json"])
-	if strings.Contains(policies, "Allow") || !strings.Contains(policies, `"Effect":"Deny","Action":["*"]`) {
-		t.Errorf("MinIO does not get a placeholder: %s", policies)
+	if strings.Contains(policies, "Allow") {
+		t.Errorf("MinIO does not get a placeholder: policies = %q, want it not to contain Allow", policies)
 	}
-	if err != nil || !strings.Contains(string(files["iam-assets/users.json"]), api.Disabled) {
-		t.Errorf("%v: %s", err, files)
+	if !strings.Contains(policies, `"Effect":"Deny","Action":["*"]`) {
+		t.Errorf("MinIO does not get a placeholder: policies = %q, want it to contain %q", policies, `"Effect":"Deny","Action":["*"]`)
+	}
+	if err != nil {
+		t.Error(err)
+	} else if !strings.Contains(string(files["iam-assets/users.json"]), api.Disabled) {
+		t.Errorf("users.json = %q, want it to contain %q", files["iam-assets/users.json"], api.Disabled)
 	}
 	if result := to.load(export, ""); len(result.Failed.All()) > 0 {
 		t.Error(result.Failed.All())
@@ -117,8 +124,12 @@ func TestListOfOwnBuckets(t *testing.T) {
 	e.create([]policySet{app})
 	for _, request := range []string{"GET /", "GET /?ozone-buckets"} {
 		_, list := e.send(app.signer(), probe{request: request})
-		if text := strings.NewReplacer(">", `"`, "<", `"`).Replace(string(list)); !strings.Contains(text, `"two"`) || strings.Contains(text, `"one"`) {
-			t.Errorf("%s: %s", request, list)
+		text := strings.NewReplacer(">", `"`, "<", `"`).Replace(string(list))
+		if !strings.Contains(text, `"two"`) {
+			t.Errorf("%s: text = %q, want it to contain %q", request, text, `"two"`)
+		}
+		if strings.Contains(text, `"one"`) {
+			t.Errorf("%s: text = %q, want it not to contain %q", request, text, `"one"`)
 		}
 	}
 }
@@ -228,8 +239,12 @@ func TestTagsInHeader(t *testing.T) {
 	e.must("PUT /two/k", "x", "X-Amz-Tagging", "a+b=c%3Dd")
 	for who, want := range map[conformance.Signer]string{administrator: "a+b=c%3Dd", sets[0].signer(): ""} {
 		response, _ := e.send(who, probe{"GET /two/k", "", []string{"X-Amz-Tagging-Directive", "ACCESS"}})
-		if got := response.Header.Get("X-Amz-Tagging"); response.StatusCode != http.StatusOK || got != want {
-			t.Errorf("%s: %d %q", who.AccessKey, response.StatusCode, got)
+		got := response.Header.Get("X-Amz-Tagging")
+		if response.StatusCode != http.StatusOK {
+			t.Errorf("%s: status = %v, want %v", who.AccessKey, response.StatusCode, http.StatusOK)
+		}
+		if got != want {
+			t.Errorf("%s: tags = %q, want %q", who.AccessKey, got, want)
 		}
 	}
 }

@@ -242,8 +242,11 @@ var administrator = conformance.Signer{AccessKey: "root", Secret: "root-password
 func (e *endpoint) must(request, body string, header ...string) []byte {
 	e.t.Helper()
 	response, text := e.send(administrator, probe{request, body, header})
-	if response.StatusCode/100 != 2 || bytes.Contains(text, []byte(`"error":"`)) {
-		e.t.Fatalf("%s: %d %s", request, response.StatusCode, text)
+	if response.StatusCode/100 != 2 {
+		e.t.Fatalf("%s: status = %v, want 2xx: %s", request, response.StatusCode, text)
+	}
+	if bytes.Contains(text, []byte(`"error":"`)) {
+		e.t.Fatalf("%s: text = %q, want it not to contain %q", request, text, `"error":"`)
 	}
 	return text
 }
@@ -416,8 +419,11 @@ func recorded(t *testing.T, sets []policySet) map[string]uint64 {
 	answers, lines := map[string]uint64{}, strings.Split(string(text), "\n")
 	for i := range sets {
 		var sum, bits uint64
-		if _, err := fmt.Sscanf(lines[i], "%x %x", &sum, &bits); err != nil || lines[i] != line(&sets[i], bits) {
-			t.Fatal("the sets or the probes have changed: run TestRealMinIODecides with -record")
+		if _, err := fmt.Sscanf(lines[i], "%x %x", &sum, &bits); err != nil {
+			t.Fatalf("the sets or the probes have changed (run TestRealMinIODecides with -record): %v", err)
+		}
+		if want := line(&sets[i], bits); lines[i] != want {
+			t.Fatalf("the sets or the probes have changed (run TestRealMinIODecides with -record): got the line %q, want %q", lines[i], want)
 		}
 		answers[sets[i].Name] = bits
 	}
@@ -457,8 +463,12 @@ func (e *endpoint) compare(way string, sets []policySet, there map[string]uint64
 			n := slices.IndexFunc(allowsLess, func(l struct{ reason, probe, policies string }) bool {
 				return regexp.MustCompile(l.probe).MatchString(p.request) && regexp.MustCompile(l.policies).MatchString(policies)
 			})
-			if ours > theirs || n < 0 {
-				e.t.Errorf("%s: %s is allowed here: %t, on MinIO: %t\n%s", way, p.request, ours == 1, theirs == 1, policies)
+			if ours > theirs {
+				e.t.Errorf("%s: %s is allowed here, want it denied as on MinIO\n%s", way, p.request, policies)
+				continue
+			}
+			if n < 0 {
+				e.t.Errorf("%s: %s is allowed here: %t, on MinIO: %t, and allowsLess has no reason\n%s", way, p.request, ours == 1, theirs == 1, policies)
 				continue
 			}
 			less[allowsLess[n].reason]++

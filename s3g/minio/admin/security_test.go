@@ -74,8 +74,11 @@ func TestSecurityTable(t *testing.T) {
 				continue
 			}
 			got := send(t, h, c.signer, method, path)
-			if c.want != "" && got != c.want || c.want == "" && strings.HasPrefix(got, "403") {
-				t.Errorf("%s %s, %s: %s, want %q", method, path, c.name, got, c.want)
+			if c.want != "" && got != c.want {
+				t.Errorf("%s %s, %s: answer = %q, want %q", method, path, c.name, got, c.want)
+			}
+			if c.want == "" && strings.HasPrefix(got, "403") {
+				t.Errorf("%s %s, %s: answer = %q, want it not to start with 403", method, path, c.name, got)
 			}
 		}
 	}
@@ -344,8 +347,12 @@ func TestUnavailableOperations(t *testing.T) {
 		"GET get-config-kv?key=api": "ozone getconf", "GET log": "standard error", "GET other": "GET other of MinIO's admin API is not implemented",
 	} {
 		method, url, _ := strings.Cut(request, " ")
-		if w := ask(h, s, method, url, ""); w.Code != http.StatusNotImplemented || !strings.Contains(strings.ReplaceAll(w.Body.String(), `\"`, `"`), want) {
-			t.Errorf("%s: %d %s", request, w.Code, w.Body)
+		w := ask(h, s, method, url, "")
+		if w.Code != http.StatusNotImplemented {
+			t.Errorf("%s: status = %v, want %v: %s", request, w.Code, http.StatusNotImplemented, w.Body)
+		}
+		if !strings.Contains(strings.ReplaceAll(w.Body.String(), `\"`, `"`), want) {
+			t.Errorf("%s: body = %s, want it to contain %q", request, w.Body, want)
 		}
 	}
 }

@@ -72,8 +72,11 @@ func (e *endpoint) tagAnswers() (lines []string) {
 		line += ": "
 		for _, p := range tagProbes() {
 			response, body := e.send(sets[i].signer(), p)
-			if response.StatusCode >= 500 || regexp.MustCompile("Signature|InvalidAccessKeyId").Match(body) {
-				e.t.Fatalf("%v: %d %s", p, response.StatusCode, body)
+			if response.StatusCode >= 500 {
+				e.t.Fatalf("%v: status = %v, want less than 500: %s", p, response.StatusCode, body)
+			}
+			if regexp.MustCompile("Signature|InvalidAccessKeyId").Match(body) {
+				e.t.Fatalf("%v: the credentials were refused, want a decision: %s", p, body)
 			}
 			line += map[bool]string{true: "0", false: "1"}[response.StatusCode == http.StatusForbidden]
 		}
@@ -118,12 +121,17 @@ func TestTagsAsOnMinIO(t *testing.T) {
 	for n, line := range newEndpoint(t).tagAnswers() {
 		condition, here, _ := strings.Cut(line, ": ")
 		there, ok := strings.CutPrefix(theirs[min(n, len(theirs)-1)], condition+": ")
-		if !ok || len(there) != len(here) {
-			t.Fatalf("the conditions or the probes have changed: run this test with -record (%v)", err)
+		if !ok {
+			t.Fatalf("the record has %q, want the condition %q: run this test with -record (%v)", there, condition, err)
+		}
+		if len(there) != len(here) {
+			t.Fatalf("the record has %d probes, want %d: run this test with -record", len(there), len(here))
 		}
 		for i, p := range probes {
-			if here[i] > there[i] || (here[i] < there[i] && !mayAllowLess(condition, p) && !copiesUnreadable(p, there)) {
-				t.Errorf("%s: %s %q is allowed here: %c, on MinIO: %c", condition, p.request, p.header, here[i], there[i])
+			if here[i] > there[i] {
+				t.Errorf("%s: %s %q is allowed here, want it denied as on MinIO", condition, p.request, p.header)
+			} else if here[i] < there[i] && !mayAllowLess(condition, p) && !copiesUnreadable(p, there) {
+				t.Errorf("%s: %s %q is denied here, want it allowed as on MinIO", condition, p.request, p.header)
 			}
 		}
 	}

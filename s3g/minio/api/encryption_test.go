@@ -15,8 +15,10 @@ func TestCipher(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := Decrypt("secret", sealed); string(got) != text || err != nil {
-			t.Errorf("%d bytes: got %d, %v", len(text), len(got), err)
+		if got, err := Decrypt("secret", sealed); err != nil {
+			t.Errorf("%d bytes: %v", len(text), err)
+		} else if string(got) != text {
+			t.Errorf("%d bytes: got %d bytes that differ from the text", len(text), len(got))
 		}
 		changed := bytes.Clone(sealed)
 		changed[len(changed)-1]++
@@ -39,8 +41,10 @@ func TestRecordedDocuments(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := `{"secretKey":"password1","status":"enabled"}`
-		if got, err := Decrypt("secret-password", sealed); string(got) != want || err != nil {
-			t.Errorf("%s: %q, %v", name, got, err)
+		if got, err := Decrypt("secret-password", sealed); err != nil {
+			t.Errorf("%s: %v", name, err)
+		} else if string(got) != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
 }

@@ -125,7 +125,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}
 		if err := p.Check(f, "b", now.Add(time.Second)); err == nil || !strings.Contains(err.Error(), "Policy expired") {
-			t.Errorf("%s, later: %v", tc.name, err)
+			t.Errorf("%s, later: error = %v, want it to contain %q", tc.name, err, "Policy expired")
 		}
 	}
 }
@@ -140,8 +140,10 @@ func TestCheckNeedsTheBucket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Check(f, "b", now); !errors.Is(err, s3err.AccessDenied) || !strings.Contains(err.Error(), "Extra input fields: bucket") {
-		t.Error(err)
+	if err := p.Check(f, "b", now); !errors.Is(err, s3err.AccessDenied) {
+		t.Errorf("error = %v, want %v", err, s3err.AccessDenied)
+	} else if !strings.Contains(err.Error(), "Extra input fields: bucket") {
+		t.Errorf("error = %v, want it to contain %q", err, "Extra input fields: bucket")
 	}
 }
 
@@ -155,8 +157,11 @@ func FuzzPolicy(f *testing.F) {
 			}
 			return
 		}
-		if p.MinSize < 0 || p.MaxSize < 0 {
-			t.Fatalf("%+v", p)
+		if p.MinSize < 0 {
+			t.Fatalf("p.MinSize = %v, want at least 0", p.MinSize)
+		}
+		if p.MaxSize < 0 {
+			t.Fatalf("p.MaxSize = %v, want at least 0", p.MaxSize)
 		}
 		read, err := form.Read(request(fields(name, value) + file("f", "x")))
 		if err == nil {

@@ -31,8 +31,10 @@ func TestAwaitUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		oms := []upgradedOM{{start}, {}, {start.Add(time.Minute)}}
-		if err := awaitUpgrade(t.Context(), oms); err != nil || time.Since(start).Round(10*time.Second) != time.Minute {
-			t.Errorf("%v after %v", err, time.Since(start))
+		if err := awaitUpgrade(t.Context(), oms); err != nil {
+			t.Errorf("awaitUpgrade: got error %v, want none", err)
+		} else if took := time.Since(start); took.Round(10*time.Second) != time.Minute {
+			t.Errorf("the wait took %v, want about a minute", took)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -20,8 +20,11 @@ func TestErrorsHaveOneCode(t *testing.T) {
 // After a total loss, a damaged pack has the only copy of its other objects.
 func TestVerifyAdvisesToKeepDamagedFiles(t *testing.T) {
 	got := brokenPointsError(backup.Verdict{Broken: make([]backup.Point, 1), Damage: []error{errors.New("a pack")}}).Error()
-	if !strings.Contains(got, "Keep the damaged files") || strings.Contains(strings.ToLower(got), "delete") {
-		t.Error(got)
+	if !strings.Contains(got, "Keep the damaged files") {
+		t.Errorf("advice: got %q, want it to contain %q", got, "Keep the damaged files")
+	}
+	if strings.Contains(strings.ToLower(got), "delete") {
+		t.Errorf("advice: got %q, want no mention of deleting", got)
 	}
 }
 

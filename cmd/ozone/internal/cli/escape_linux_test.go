@@ -48,11 +48,17 @@ func TestText(t *testing.T) {
 		if _, err := fmt.Fprintln(c.w, evilName); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := shows.ReadString('\n'); err != nil || got != c.want+"\r\n" {
-			t.Errorf("%q, %v, want %q", got, err, c.want)
+		if got, err := shows.ReadString('\n'); err != nil {
+			t.Errorf("reading the terminal: got error %v, want none", err)
+		} else if got != c.want+"\r\n" {
+			t.Errorf("reading the terminal: got %q, want %q", got, c.want+"\r\n")
 		}
 	}
-	if file := new(bytes.Buffer); Text(file) != file || Raw(file) != file {
-		t.Error("a file must get everything unchanged")
+	file := new(bytes.Buffer)
+	if got := Text(file); got != file {
+		t.Errorf("Text: got a %T, want the file itself, which must get everything unchanged", got)
+	}
+	if got := Raw(file); got != file {
+		t.Errorf("Raw: got a %T, want the file itself, which must get everything unchanged", got)
 	}
 }

@@ -27,8 +27,10 @@ func TestJSONHasNoControlCharacters(t *testing.T) {
 		t.Errorf("%q", text)
 	}
 	var got string
-	if err := json.Unmarshal(out.Bytes(), &got); err != nil || got != name {
-		t.Errorf("%q, %v", got, err)
+	if err := json.Unmarshal(out.Bytes(), &got); err != nil {
+		t.Errorf("Unmarshal: got error %v, want none", err)
+	} else if got != name {
+		t.Errorf("decoded name: got %q, want %q", got, name)
 	}
 }
 
@@ -41,8 +43,12 @@ func TestNamesStayOnTheirLine(t *testing.T) {
 		t.Skip("bash is not in the PATH")
 	}
 	quoted := ShellQuote(name)
-	if out, err := exec.Command("bash", "-c", "printf %s "+quoted).Output(); string(out) != name || OneLine(quoted) != quoted {
-		t.Errorf("bash reads %q as %q, %v", quoted, out, err)
+	out, err := exec.Command("bash", "-c", "printf %s "+quoted).Output()
+	if string(out) != name {
+		t.Errorf("bash reads %q as %q, want %q (error: %v)", quoted, out, name, err)
+	}
+	if got := OneLine(quoted); got != quoted {
+		t.Errorf("OneLine: got %q, want %q", got, quoted)
 	}
 }
 

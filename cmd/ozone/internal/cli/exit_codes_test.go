@@ -39,8 +39,11 @@ func TestReport(t *testing.T) {
 			var stderr bytes.Buffer
 			cmd := &cobra.Command{Use: "x", Run: func(*cobra.Command, []string) {}}
 			code := Report(&stderr, cmd, test.err, false)
-			if code != test.code || stderr.String() != test.stderr {
-				t.Errorf("%d %q; want %d %q", code, stderr.String(), test.code, test.stderr)
+			if code != test.code {
+				t.Errorf("exit code: got %v, want %v", code, test.code)
+			}
+			if stderr.String() != test.stderr {
+				t.Errorf("stderr: got %q, want %q", stderr.String(), test.stderr)
 			}
 		})
 	}
@@ -61,8 +64,10 @@ func TestProbeIsBounded(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	_, err := probe(ctx, new(rpc.TCP), []string{"127.0.0.1:1", "127.0.0.1:2"})
-	if !errors.Is(err, ozerr.Unavailable) || !strings.Contains(err.Error(), "127.0.0.1:1, 127.0.0.1:2") {
-		t.Error(err)
+	if !errors.Is(err, ozerr.Unavailable) {
+		t.Errorf("probe: got error %v, want %v", err, ozerr.Unavailable)
+	} else if !strings.Contains(err.Error(), "127.0.0.1:1, 127.0.0.1:2") {
+		t.Errorf("probe: got error %q, want it to contain %q", err, "127.0.0.1:1, 127.0.0.1:2")
 	}
 }
 
@@ -93,8 +98,10 @@ func TestOMAddresses(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%+v: %v", test, err)
 		}
-		if len(got) != 1 || got[0] != test.want {
-			t.Errorf("%+v: got %v, want only %s", test, got, test.want)
+		if len(got) != 1 {
+			t.Errorf("%+v: addresses: got %v, want only %v", test, got, test.want)
+		} else if got[0] != test.want {
+			t.Errorf("%+v: address: got %v, want %v", test, got[0], test.want)
 		}
 	}
 }

@@ -30,8 +30,11 @@ func TestWriteFileKeepsAFilePrivate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if info.Mode() != 0o600 || info.Size() != 5 {
-		t.Errorf("mode %v, %d bytes", info.Mode(), info.Size())
+	if info.Mode() != 0o600 {
+		t.Errorf("mode: got %v, want -rw-------", info.Mode())
+	}
+	if info.Size() != 5 {
+		t.Errorf("size: got %v, want 5", info.Size())
 	}
 }
 
@@ -48,7 +51,10 @@ func TestPutKeyStoresNoPlainText(t *testing.T) {
 	}
 	ref, body := client.KeyRef{BucketRef: bucket.Ref(), Key: "key"}, strings.NewReader("plain text")
 	err = PutKey(t.Context(), Cluster{Client: c}, ref, body, client.PutOptions{})
-	if ozerr.CodeOf(err) != ozerr.EncryptionRequired || int64(body.Len()) != body.Size() {
-		t.Errorf("%d of %d bytes are left: %v", body.Len(), body.Size(), err)
+	if ozerr.CodeOf(err) != ozerr.EncryptionRequired {
+		t.Errorf("PutKey: got error %v, want %v", err, ozerr.EncryptionRequired)
+	}
+	if int64(body.Len()) != body.Size() {
+		t.Errorf("unread bytes: got %v, want all %v", body.Len(), body.Size())
 	}
 }

@@ -42,8 +42,10 @@ func TestParseURI(t *testing.T) {
 		t.Run(test.in, func(t *testing.T) {
 			got, err := parseURI(test.in)
 			want := URI{test.host, test.volume, test.bucket, test.key}
-			if err != nil || got != want {
-				t.Errorf("got %+v, %v; want %+v", got, err, want)
+			if err != nil {
+				t.Errorf("parseURI: got error %v, want none", err)
+			} else if got != want {
+				t.Errorf("parseURI: got %+v, want %+v", got, want)
 			}
 		})
 	}
@@ -105,12 +107,17 @@ func FuzzParseAddress(f *testing.F) {
 			}
 			return
 		}
-		if !strings.HasSuffix(in, a.Key) || strings.Contains(a.Volume+a.Bucket, "/") {
-			t.Errorf("%q: %+v", in, a)
+		if !strings.HasSuffix(in, a.Key) {
+			t.Errorf("%q: key: got %q, want a suffix of the input", in, a.Key)
+		}
+		if strings.Contains(a.Volume+a.Bucket, "/") {
+			t.Errorf("%q: got volume %q and bucket %q, want no slash in them", in, a.Volume, a.Bucket)
 		}
 		again, err := parseURI("o3://" + a.Host + "/" + strings.Join([]string{a.Volume, a.Bucket, a.Key}, "/"))
-		if err != nil || again != a {
-			t.Errorf("%q: %+v, written out again %+v, %v", in, a, again, err)
+		if err != nil {
+			t.Errorf("%q, written out again: %+v: got error %v, want none", in, a, err)
+		} else if again != a {
+			t.Errorf("%q, written out again: got %+v, want %+v", in, again, a)
 		}
 	})
 }

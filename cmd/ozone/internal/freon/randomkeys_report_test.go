@@ -32,7 +32,9 @@ Total Execution time: 01:02:03,004
 ***************************************************
 `
 	var got strings.Builder
-	if err := r.print(&got, &tree{validate: true}); err != nil || got.String() != want {
-		t.Errorf("%v\n%s", err, &got)
+	if err := r.print(&got, &tree{validate: true}); err != nil {
+		t.Errorf("print: got error %v, want none", err)
+	} else if got.String() != want {
+		t.Errorf("report: got\n%s\nwant\n%s", &got, want)
 	}
 }

@@ -98,8 +98,10 @@ func TestShellOnACluster(t *testing.T) {
 	must(t, om, "sh", "bucket", "create", "vol1/bucket1")
 	must(t, om, "sh", "key", "put", "vol1/bucket1/dir/big", file)
 	must(t, om, "sh", "key", "get", "vol1/bucket1/dir/big", back)
-	if got, err := os.ReadFile(back); err != nil || !bytes.Equal(got, body) {
-		t.Errorf("got %d bytes back, %v", len(got), err)
+	if got, err := os.ReadFile(back); err != nil {
+		t.Errorf("the downloaded file: got error %v, want none", err)
+	} else if !bytes.Equal(got, body) {
+		t.Errorf("the downloaded file: got %d bytes that differ from the %d wanted", len(got), len(body))
 	}
 	if got := must(t, om, "sh", "key", "cat", "vol1/bucket1/dir/big"); got != string(body) {
 		t.Errorf("cat gave %d bytes", len(got))
@@ -118,8 +120,11 @@ func TestShellOnACluster(t *testing.T) {
 	}
 	var at int64
 	for _, l := range info.OzoneKeyLocations {
-		if l.KeyOffset != at || len(l.Datanodes) != 1 {
-			t.Errorf("location %+v at %d", l, at)
+		if l.KeyOffset != at {
+			t.Errorf("location %+v: offset: got %v, want %v", l, l.KeyOffset, at)
+		}
+		if len(l.Datanodes) != 1 {
+			t.Errorf("location %+v: datanodes: got %v, want 1", l, len(l.Datanodes))
 		}
 		at += l.Length
 	}
@@ -144,11 +149,15 @@ func TestShellOnACluster(t *testing.T) {
 	}
 	wantEqual(t, "ETag in S3", resp.Header.Get("ETag"), `"`+hex.EncodeToString(sum[:])+`"`)
 
-	if r := runNetwork(t, om, "sh", "key", "info", "vol1/bucket1/nope"); r.code != 255 || !strings.HasPrefix(r.err, "KEY_NOT_FOUND ") {
-		t.Error(r)
+	if r := runNetwork(t, om, "sh", "key", "info", "vol1/bucket1/nope"); r.code != 255 {
+		t.Errorf("a missing key: exit code: got %v, want 255\n%v", r.code, r)
+	} else if !strings.HasPrefix(r.err, "KEY_NOT_FOUND ") {
+		t.Errorf("a missing key: stderr: got %q, want it to start with %q", r.err, "KEY_NOT_FOUND ")
 	}
-	if r := runNetwork(t, om, "sh", "bucket", "path", "nope"); r.code != 255 || !strings.HasPrefix(r.err, "BUCKET_NOT_FOUND ") {
-		t.Error(r)
+	if r := runNetwork(t, om, "sh", "bucket", "path", "nope"); r.code != 255 {
+		t.Errorf("a missing bucket: exit code: got %v, want 255\n%v", r.code, r)
+	} else if !strings.HasPrefix(r.err, "BUCKET_NOT_FOUND ") {
+		t.Errorf("a missing bucket: stderr: got %q, want it to start with %q", r.err, "BUCKET_NOT_FOUND ")
 	}
 	versioned := client.BucketRef{Volume: "vol1", Bucket: "bucket1"}
 	if _, err := standalone.ClientOf(store).SetBucket(t.Context(), versioned, client.BucketChange{Versioning: "Enabled"}, ""); err != nil {
@@ -169,8 +178,11 @@ func TestS3BucketPath(t *testing.T) {
 	req.Header.Set("Authorization", "AWS ThisIsAKey:c2lnbmF0dXJl")
 	req.Header.Set("Date", time.Now().UTC().Format(http.TimeFormat))
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatal(resp, err)
+	if err != nil {
+		t.Fatalf("PUT /bucket1: got error %v, want none", err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("PUT /bucket1: status: got %v, want %v", resp.StatusCode, http.StatusOK)
 	}
 	resp.Body.Close()
 	want := "Volume name for S3Bucket is : s3thisisakey\nOzone FileSystem Uri is : o3fs://bucket1.s3thisisakey\n"
@@ -271,8 +283,11 @@ func TestLocalRun(t *testing.T) {
 			wantContains(t, text, "aws --endpoint-url "+endpoint[1])
 			req, _ := http.NewRequestWithContext(ctx, method, endpoint[1]+"/bucket1", nil)
 			resp, err := http.DefaultClient.Do(req)
-			if err != nil || resp.StatusCode != http.StatusOK {
-				t.Fatal(round, resp, err)
+			if err != nil {
+				t.Fatalf("round %v: got error %v, want none", round, err)
+			}
+			if resp.StatusCode != http.StatusOK {
+				t.Fatalf("round %v: status: got %v, want %v", round, resp.StatusCode, http.StatusOK)
 			}
 			resp.Body.Close()
 			interrupt()
@@ -311,8 +326,11 @@ func TestLocalRunRefuses(t *testing.T) {
 		"--data-dir is required":   {},
 	} {
 		r := runWith(nil, "", append([]string{"local", "run"}, args...)...)
-		if r.code == 0 || !strings.HasPrefix(r.err, want) {
-			t.Errorf("%v: %s", args, r)
+		if r.code == 0 {
+			t.Errorf("%v: exit code: got 0, want a failure\n%v", args, r)
+		}
+		if !strings.HasPrefix(r.err, want) {
+			t.Errorf("%v: stderr: got %q, want it to start with %q", args, r.err, want)
 		}
 	}
 }
@@ -355,8 +373,10 @@ func TestDebugOnACluster(t *testing.T) {
 		LocalID     string
 		Length      int64
 	}
-	if err := json.Unmarshal([]byte(must(t, om, "debug", "key", "vol1/bucket1/dir/key")), &block); err != nil || block.Length != 7 {
-		t.Fatal(block, err)
+	if err := json.Unmarshal([]byte(must(t, om, "debug", "key", "vol1/bucket1/dir/key")), &block); err != nil {
+		t.Fatalf("decoding the block: got error %v, want none", err)
+	} else if block.Length != 7 {
+		t.Fatalf("length of the block: got %v, want 7", block.Length)
 	}
 	records := must(t, om, "debug", "container", dir, strconv.FormatUint(block.ContainerID, 10))
 	if want := fmt.Sprintf(`"localID":%q,"length":7,"blockLength":7}`, block.LocalID); !strings.Contains(records, want) {

@@ -36,14 +36,21 @@ func TestRunningStore(t *testing.T) {
 	}
 	secure := start("true")
 	for _, command := range []string{"admin status", "admin token", "s3 getsecret -u alice", "sh volume create only-secure"} {
-		if r := ozone(command); r.code != 0 || r.err != "" {
-			t.Errorf("%s: %s", command, r)
+		r := ozone(command)
+		if r.code != 0 {
+			t.Errorf("%v: exit code: got %v, want 0\n%v", command, r.code, r)
+		}
+		if r.err != "" {
+			t.Errorf("%v: stderr: got %q, want none", command, r.err)
 		}
 	}
 
 	inDocker = true
-	if r := ozone("sh volume list"); !strings.Contains(r.err, "Using the store in "+secure.DataDir()) || !strings.Contains(r.err, ":9862") {
-		t.Errorf("beside a cluster in Docker: %s", r)
+	if r := ozone("sh volume list"); !strings.Contains(r.err, "Using the store in "+secure.DataDir()) {
+		t.Errorf("beside a cluster in Docker: stderr: got %q, want it to contain %q",
+			r.err, "Using the store in "+secure.DataDir())
+	} else if !strings.Contains(r.err, ":9862") {
+		t.Errorf("beside a cluster in Docker: stderr: got %q, want it to contain %q", r.err, ":9862")
 	}
 	inDocker = false
 

@@ -30,8 +30,11 @@ func checkDocumentedCommands(t *testing.T) {
 	// The names of decisions begin with a date. They are left out, because they also name former commands.
 	for _, pattern := range []string{"README.md", "compose/README.md", "docs/*.md", "docs/*/[a-z]*.md"} {
 		found, err := filepath.Glob(filepath.Join(top, pattern))
-		if err != nil || len(found) == 0 {
-			t.Fatal(pattern, err)
+		if err != nil {
+			t.Fatalf("%v: got error %v, want none", pattern, err)
+		}
+		if len(found) == 0 {
+			t.Fatalf("%v: pages: got 0, want at least 1", pattern)
 		}
 		pages = append(pages, found...)
 	}

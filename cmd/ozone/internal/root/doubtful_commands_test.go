@@ -47,8 +47,11 @@ func TestDoubtfulCommandsAreRefused(t *testing.T) {
 		{"admin datanode maintenance --force " + nodes[0].ID, ""},
 	} {
 		r := runWith(c, "no\n", strings.Fields(step.line)...)
-		if (r.code == 0) != (step.refusal == "") || !strings.Contains(r.out+r.err, step.refusal) {
-			t.Errorf("%s: %v, want the refusal %q", step.line, r, step.refusal)
+		if (r.code == 0) != (step.refusal == "") {
+			t.Errorf("%v: got exit code %v, want success: %v\n%v", step.line, r.code, step.refusal == "", r)
+		}
+		if !strings.Contains(r.out+r.err, step.refusal) {
+			t.Errorf("%v: output: got %q, want it to contain %q", step.line, r.out+r.err, step.refusal)
 		}
 	}
 	if r := runWith(c, "", "admin", "status"); !strings.Contains(r.out, "datanode recommission "+nodes[0].ID) {

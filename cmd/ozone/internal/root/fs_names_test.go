@@ -15,8 +15,12 @@ func TestFSActsOnWhatWasNamed(t *testing.T) {
 	c, dir := standalone.ClientOf(ozonetest.Start(t)), t.TempDir()+"/source"
 	ozone := func(line string, code int, want string) {
 		t.Helper()
-		if r := runWith(c, "", strings.Fields(line)...); r.code != code || !strings.Contains(r.out+r.err, want) {
-			t.Errorf("%s: %v, want %d and %q", line, r, code, want)
+		r := runWith(c, "", strings.Fields(line)...)
+		if r.code != code {
+			t.Errorf("%v: exit code: got %v, want %v\n%v", line, r.code, code, r)
+		}
+		if !strings.Contains(r.out+r.err, want) {
+			t.Errorf("%v: output: got %q, want it to contain %q", line, r.out+r.err, want)
 		}
 	}
 	ozone("fs -mkdir -p /vol/bkt", 0, "")

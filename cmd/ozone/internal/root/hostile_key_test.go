@@ -40,8 +40,11 @@ func TestHostileKey(t *testing.T) {
 			for range 300 {
 				a.move()
 			}
-			if len(a.leaks()) == 0 || len(a.loot) < 3 {
-				t.Fatalf("the attack was harmless, with %d credentials", len(a.loot))
+			if len(a.leaks()) == 0 {
+				t.Fatal("the attack was harmless: leaks: got 0, want at least 1")
+			}
+			if len(a.loot) < 3 {
+				t.Fatalf("the attack was harmless: credentials: got %v, want at least 3", len(a.loot))
 			}
 			a.followGuide(stolen == "root", began)
 			for _, leak := range a.leaks() {

@@ -38,24 +38,34 @@ func TestImport(t *testing.T) {
 	r.wantCode(t, 0)
 	wantMatch(t, r.err, `^Note: ACLs are neither copied .*\n$`)
 	wantMatch(t, r.out, `^Copied 1 object \(4 B\) in \S+s\.\nThe check has found no other differences\.\n$`)
-	if r := imports("--from", from.Endpoint(), "photos"); r.code != 0 || !strings.Contains(r.out, "Compared 1 object without copying.\n") {
-		t.Errorf("import again: %s", r)
+	if r := imports("--from", from.Endpoint(), "photos"); r.code != 0 {
+		t.Errorf("import again: exit code: got %v, want 0\n%v", r.code, r)
+	} else if !strings.Contains(r.out, "Compared 1 object without copying.\n") {
+		t.Errorf("import again: stdout: got %q, want it to contain %q", r.out, "Compared 1 object without copying.\n")
 	}
 	r = imports("--from", from.Endpoint(), "photos", "missing")
 	r.wantFailure(t, "IMPORT_INCOMPLETE the stores differ: 1 unchecked. ")
 	wantMatch(t, r.out, "^unchecked bucket missing: NoSuchBucket")
-	if r := runNetwork(t, to.OMAddress(), "s3", "import", "--from", from.Endpoint()); r.code != 2 || !strings.HasPrefix(r.err, "missing option --access-key\n") {
-		t.Errorf("without an access key: %s", r)
+	if r := runNetwork(t, to.OMAddress(), "s3", "import", "--from", from.Endpoint()); r.code != 2 {
+		t.Errorf("without an access key: exit code: got %v, want 2\n%v", r.code, r)
+	} else if !strings.HasPrefix(r.err, "missing option --access-key\n") {
+		t.Errorf("without an access key: stderr: got %q, want it to start with %q",
+			r.err, "missing option --access-key\n")
 	}
-	if r := imports("photos"); r.code != 2 || !strings.HasPrefix(r.err, "missing option --from\n") {
-		t.Errorf("without a source: %s", r)
+	if r := imports("photos"); r.code != 2 {
+		t.Errorf("without a source: exit code: got %v, want 2\n%v", r.code, r)
+	} else if !strings.HasPrefix(r.err, "missing option --from\n") {
+		t.Errorf("without a source: stderr: got %q, want it to start with %q", r.err, "missing option --from\n")
 	}
 	r = imports("--from", "http://127.0.0.1:1")
 	r.wantFailure(t, "UNAVAILABLE http://127.0.0.1:1: ")
 	wantCount(t, r.err, "\n", 1)
 	wantEqual(t, "output without an answer", r.out, "")
-	if r := imports("--from", from.Endpoint(), "-e", "http://127.0.0.1:1"); r.code != 255 || !strings.Contains(r.err, "--endpoint is the address of Mini Ozone") {
-		t.Errorf("without an answer here: %s", r)
+	if r := imports("--from", from.Endpoint(), "-e", "http://127.0.0.1:1"); r.code != 255 {
+		t.Errorf("without an answer here: exit code: got %v, want 255\n%v", r.code, r)
+	} else if !strings.Contains(r.err, "--endpoint is the address of Mini Ozone") {
+		t.Errorf("without an answer here: stderr: got %q, want it to contain %q",
+			r.err, "--endpoint is the address of Mini Ozone")
 	}
 }
 
@@ -130,8 +140,11 @@ func TestImportMistakes(t *testing.T) {
 		"MINIO_NOTIFY_":     {from.Endpoint(), keys},
 	} {
 		r := runVariables(t, c.vars, []string{"s3", "import", "--from", c.source, "--access-key", moveRoot, "--secret-key", moveSecret, "-e", to.Endpoint()})
-		if r.code != 255 || !strings.Contains(r.out+r.err, advice) {
-			t.Errorf("%s is missing: %s", advice, r)
+		if r.code != 255 {
+			t.Errorf("exit code for %q: got %v, want 255\n%v", advice, r.code, r)
+		}
+		if !strings.Contains(r.out+r.err, advice) {
+			t.Errorf("output: got %q, want it to contain %q", r.out+r.err, advice)
 		}
 	}
 }
@@ -152,14 +165,20 @@ func TestImportFile(t *testing.T) {
 		if err := os.WriteFile(path, zipped, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r := runVariables(t, vars, []string{"s3", "import", "--from", path, "-e", to.Endpoint()}); r.code != 0 || r.err != "" {
-			t.Errorf("%s: %s", name, r)
+		r := runVariables(t, vars, []string{"s3", "import", "--from", path, "-e", to.Endpoint()})
+		if r.code != 0 {
+			t.Errorf("%v: exit code: got %v, want 0\n%v", name, r.code, r)
+		}
+		if r.err != "" {
+			t.Errorf("%v: stderr: got %q, want none", name, r.err)
 		}
 	}
 	if _, err := s3Client(t, to.Endpoint(), "app", "app-password").ListBuckets(t.Context()); minio.ToErrorResponse(err).Code != "AccessDenied" {
 		t.Errorf("the user without policies: %v", err) // known, but without rights
 	}
-	if found, err := s3Client(t, to.Endpoint(), "admin", "admin-password").BucketExists(t.Context(), "photos"); !found || err != nil {
-		t.Errorf("the bucket: %v %v", found, err)
+	if found, err := s3Client(t, to.Endpoint(), "admin", "admin-password").BucketExists(t.Context(), "photos"); err != nil {
+		t.Errorf("BucketExists: got error %v, want none", err)
+	} else if !found {
+		t.Error("BucketExists: got false, want true")
 	}
 }

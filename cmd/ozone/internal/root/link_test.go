@@ -32,8 +32,12 @@ func TestLinkKeepsTheTwoNamesApart(t *testing.T) {
 	c := standalone.ClientOf(ozonetest.Start(t))
 	says := func(command string, code int, want string) {
 		t.Helper()
-		if r := runWith(c, "hello", strings.Fields(command)...); r.code != code || !strings.Contains(r.String(), want) {
-			t.Fatalf("%s: want %q, got %s", command, want, r)
+		r := runWith(c, "hello", strings.Fields(command)...)
+		if r.code != code {
+			t.Fatalf("%v: exit code: got %v, want %v\n%v", command, r.code, code, r)
+		}
+		if !strings.Contains(r.String(), want) {
+			t.Fatalf("%v: output: got %q, want it to contain %q", command, r.String(), want)
 		}
 	}
 	says("fs -mkdir -p /prod/one /prod/two", 0, "")

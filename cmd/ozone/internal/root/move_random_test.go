@@ -48,8 +48,11 @@ func TestMoveRandomChanges(t *testing.T) {
 				c.change()
 				want, before := c.describe(c.url, name == "MinIO"), c.describe(to, name == "MinIO")
 				dry := imports("--dry-run", "--overwrite", "--delete")
-				if dry.code == 0 || !maps.Equal(before, c.describe(to, name == "MinIO")) {
-					t.Fatalf("dry run %d has found nothing, or changed something: %s", run, dry)
+				if dry.code == 0 {
+					t.Fatalf("dry run %v: exit code: got 0, want a failure for the differences\n%v", run, dry)
+				}
+				if after := c.describe(to, name == "MinIO"); !maps.Equal(before, after) {
+					t.Fatalf("dry run %v: the destination has changed: got %v, want %v\n%v", run, after, before, dry)
 				}
 				t.Logf("dry run %d: %s", run, dry)
 				if r := imports("--overwrite", "--delete"); r.code != 0 {
@@ -61,8 +64,10 @@ func TestMoveRandomChanges(t *testing.T) {
 						t.Errorf("run %d, %s:\nsource      %s\ndestination %s", run, what, want[what], got[what])
 					}
 				}
-				if r := imports(); r.code != 0 || !strings.Contains(r.out, "Copied 0 objects") {
-					t.Fatalf("after run %d: %s", run, r)
+				if r := imports(); r.code != 0 {
+					t.Fatalf("after run %v: exit code: got %v, want 0\n%v", run, r.code, r)
+				} else if !strings.Contains(r.out, "Copied 0 objects") {
+					t.Fatalf("after run %v: stdout: got %q, want it to contain %q", run, r.out, "Copied 0 objects")
 				}
 			}
 		})

@@ -122,8 +122,12 @@ func checkMove(t *testing.T, source string, unsupported bool) string {
 	if err := os.WriteFile(accept, []byte(strings.Join(regexp.MustCompile("(?m)^unsupported .*").FindAllString(first.out, -1), "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if again := imports("--accept", accept); again.code != 0 || !strings.Contains(again.out, "Copied 0 objects") {
-		t.Errorf("import again: %s", again)
+	again := imports("--accept", accept)
+	if again.code != 0 {
+		t.Errorf("import again: exit code: got %v, want 0\n%v", again.code, again)
+	}
+	if !strings.Contains(again.out, "Copied 0 objects") {
+		t.Errorf("import again: stdout: got %q, want it to contain %q", again.out, "Copied 0 objects")
 	}
 
 	ctx := t.Context()
@@ -142,17 +146,24 @@ func checkMove(t *testing.T, source string, unsupported bool) string {
 	if _, err := app.PutObject(ctx, "photos", "new", strings.NewReader("new"), 3, public); err != nil {
 		t.Fatal(err)
 	}
-	if resp, err := http.Get(to.Endpoint() + "/photos/new"); err != nil || resp.StatusCode != http.StatusForbidden {
-		t.Errorf("an object that was private on MinIO is public: %v %v", resp, err)
+	if resp, err := http.Get(to.Endpoint() + "/photos/new"); err != nil {
+		t.Errorf("anonymous GET of an object that was private on MinIO: got error %v, want none", err)
+	} else if resp.StatusCode != http.StatusForbidden {
+		t.Errorf("anonymous GET of an object that was private on MinIO: status: got %v, want %v",
+			resp.StatusCode, http.StatusForbidden)
 	}
 	checkEvent(t, events)
 	checkEvent(t, events) // for the second target
 	admin := s3Client(t, to.Endpoint(), "admin", "admin-password")
-	if _, until, err := admin.GetObjectRetention(ctx, "photos", "thumbs/a", ""); err != nil || !until.Equal(retainedUntil()) {
-		t.Errorf("retention until %v, %v", until, err)
+	if _, until, err := admin.GetObjectRetention(ctx, "photos", "thumbs/a", ""); err != nil {
+		t.Errorf("retention: got error %v, want none", err)
+	} else if !until.Equal(retainedUntil()) {
+		t.Errorf("retention: got until %v, want %v", until, retainedUntil())
 	}
-	if hold, err := admin.GetObjectLegalHold(ctx, "photos", "originals/a", minio.GetObjectLegalHoldOptions{}); err != nil || *hold != minio.LegalHoldEnabled {
-		t.Errorf("legal hold %v, %v", hold, err)
+	if hold, err := admin.GetObjectLegalHold(ctx, "photos", "originals/a", minio.GetObjectLegalHoldOptions{}); err != nil {
+		t.Errorf("legal hold: got error %v, want none", err)
+	} else if *hold != minio.LegalHoldEnabled {
+		t.Errorf("legal hold: got %v, want %v", *hold, minio.LegalHoldEnabled)
 	}
 	if _, err := app.PutObject(ctx, "photos", "large", strings.NewReader(strings.Repeat("x", 2<<20)), 2<<20, minio.PutObjectOptions{}); minio.ToErrorResponse(err).Code != "QuotaExceeded" {
 		t.Errorf("beyond the quota: %v", err)
@@ -227,8 +238,11 @@ func TestMove(t *testing.T) {
 	fillMinIO(t, store.Endpoint())
 	var files []api.Document
 	names, err := filepath.Glob(filepath.Join("..", "..", "..", "..", "s3g", "minio", "api", "testdata", "iam-assets", "*"))
-	if err != nil || len(names) == 0 {
-		t.Fatal(names, err)
+	if err != nil {
+		t.Fatalf("IAM assets: got error %v, want none", err)
+	}
+	if len(names) == 0 {
+		t.Fatal("IAM assets: files: got 0, want at least 1")
 	}
 	for _, name := range names {
 		content, err := os.ReadFile(name)

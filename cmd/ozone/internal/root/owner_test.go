@@ -37,16 +37,25 @@ func TestRootRepairsTheMetadataOfAnotherUser(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if s := info.Sys().(*syscall.Stat_t); s.Uid != user || s.Gid != user {
-			t.Errorf("%s belongs to %d:%d", path, s.Uid, s.Gid)
+		s := info.Sys().(*syscall.Stat_t)
+		if s.Uid != user {
+			t.Errorf("%v: owner: got %v, want %v", path, s.Uid, user)
+		}
+		if s.Gid != user {
+			t.Errorf("%v: group: got %v, want %v", path, s.Gid, user)
 		}
 		files++
 		return nil
 	})
-	if err != nil || files < 10 {
-		t.Errorf("%d files, %v", files, err)
+	if err != nil {
+		t.Errorf("walking the files: got error %v, want none", err)
+	} else if files < 10 {
+		t.Errorf("files: got %v, want at least 10", files)
 	}
-	if os.Geteuid() != 0 || os.Getegid() != 0 {
-		t.Error("the process keeps the rights of the other user")
+	if uid := os.Geteuid(); uid != 0 {
+		t.Errorf("the process keeps the rights of the other user: effective user: got %v, want 0", uid)
+	}
+	if gid := os.Getegid(); gid != 0 {
+		t.Errorf("the process keeps the rights of the other user: effective group: got %v, want 0", gid)
 	}
 }

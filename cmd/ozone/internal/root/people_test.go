@@ -89,8 +89,12 @@ func TestUserDoesNotHideAPerson(t *testing.T) {
 	a.need(a.signInAs("1", "Dave@example.com"))
 	since := sinceNow()
 	a.need(a.query(a.root, "iam", "CreateUser", "UserName", "dave@example.com"))
-	if said, ok := a.mc(a.root, "admin user disable store dave@example.com"); ok || !strings.Contains(said, "Dave@example.com (") {
-		t.Errorf("the person can still sign in, but mc says: %s", said)
+	said, ok := a.mc(a.root, "admin user disable store dave@example.com")
+	if ok {
+		t.Errorf("mc succeeds, want a failure because the person can still sign in: %v", said)
+	}
+	if !strings.Contains(said, "Dave@example.com (") {
+		t.Errorf("output of mc: got %q, want it to contain %q", said, "Dave@example.com (")
 	}
 	a.operator().ozone("admin revoke dave@example.com -y"+since, "", 255, "a person has this name too")
 	a.operator().ozone("admin revoke dave@example.com -y --locked-out"+since, "", 0)

@@ -37,8 +37,11 @@ func TestCommandReference(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if stored, err := os.ReadFile(referencePage); err != nil || string(stored) != page.String() {
-		t.Errorf("docs/reference/commands.md is out of date (%v): run %s", err, updateReference)
+	if stored, err := os.ReadFile(referencePage); err != nil {
+		t.Errorf("docs/reference/commands.md: got error %v, want none: run %v", err, updateReference)
+	} else if string(stored) != page.String() {
+		t.Errorf("docs/reference/commands.md is out of date (got %v bytes, want %v others): run %v",
+			len(stored), page.Len(), updateReference)
 	}
 }
 

@@ -26,8 +26,12 @@ func TestRefusals(t *testing.T) {
 
 		"fs -cp ofs://" + om + "/vol/bkt/file ofs://other/vol/bkt/copy": "different metadata servers",
 	} {
-		if r := runNetwork(t, om, strings.Fields(command)...); r.code == 0 || !strings.Contains(r.String(), want) {
-			t.Errorf("%s: want the error %q, got %s", command, want, r)
+		r := runNetwork(t, om, strings.Fields(command)...)
+		if r.code == 0 {
+			t.Errorf("%v: exit code: got 0, want a failure\n%v", command, r)
+		}
+		if !strings.Contains(r.String(), want) {
+			t.Errorf("%v: output: got %q, want it to contain %q", command, r.String(), want)
 		}
 	}
 }

@@ -52,8 +52,12 @@ func (s *drillSite) do(method, path, body string) string {
 		s.t.Fatal(err)
 	}
 	content, err := io.ReadAll(resp.Body)
-	if err = errors.Join(err, resp.Body.Close()); err != nil || resp.StatusCode > 299 {
-		s.t.Fatalf("%s %s: %v %s", method, path, err, content)
+	err = errors.Join(err, resp.Body.Close())
+	if err != nil {
+		s.t.Fatalf("%v %v: got error %v, want none\n%s", method, path, err, content)
+	}
+	if resp.StatusCode > 299 {
+		s.t.Fatalf("%v %v: status: got %v, want at most 299\n%s", method, path, resp.StatusCode, content)
 	}
 	return string(content)
 }
@@ -105,8 +109,12 @@ func TestFailOverAndBack(t *testing.T) {
 		for _, m := range regexp.MustCompile(`ozone (.*?) +# at site (\d)`).FindAllStringSubmatch(blocks[block], -1) {
 			ozone(map[string]*drillSite{"1": one, "2": two}[m[2]], m[1])
 		}
-		if a, b := one.versions(), two.versions(); !slices.Equal(a, want) || !slices.Equal(b, want) {
-			t.Fatalf("after block %d, site 1 has %q and site 2 has %q; want %q", block, a, b, want)
+		a, b := one.versions(), two.versions()
+		if !slices.Equal(a, want) {
+			t.Fatalf("after block %v: versions at site 1: got %q, want %q", block, a, want)
+		}
+		if !slices.Equal(b, want) {
+			t.Fatalf("after block %v: versions at site 2: got %q, want %q", block, b, want)
 		}
 	}
 	one.createBucket()

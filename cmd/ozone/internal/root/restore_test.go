@@ -19,8 +19,11 @@ func TestRestoreBesideALeader(t *testing.T) {
 	restore := []string{"admin", "om", "restore", backups, "--to", om, "--id", "om1"}
 	recovery := []string{"admin", "om", "recover", "--dir", om, "--yes"}
 	for _, command := range [][]string{restore, recovery} {
-		if r := withGroup(t, own, command); r.code == 0 || !strings.Contains(r.String(), "nothing is lost") {
-			t.Errorf("%s beside its own cluster: %s", command[2], r)
+		if r := withGroup(t, own, command); r.code == 0 {
+			t.Errorf("%v beside its own cluster: exit code: got 0, want a failure\n%v", command[2], r)
+		} else if !strings.Contains(r.String(), "nothing is lost") {
+			t.Errorf("%v beside its own cluster: output: got %q, want it to contain %q",
+				command[2], r.String(), "nothing is lost")
 		}
 		if r := withGroup(t, other, command); r.code != 0 {
 			t.Fatalf("%s beside another cluster: %s", command[2], r)

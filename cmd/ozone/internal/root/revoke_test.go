@@ -81,8 +81,16 @@ func TestRevokeAfterExportReplicationAndDeletion(t *testing.T) {
 	w.ozone("sh bucket undelete /s3v/forgotten", "", 0)
 	a.closeAll("admin revoke app -y"+since, "bucket forgotten: 120 versions have new grants")
 	a.need(a.send(a.root, "GET /forgotten/99", ""))
-	if targets, err := w.c.ListTargets(ctx, w.ref); len(targets)+len(a.leaks()) > 0 || err != nil {
-		t.Errorf("still open: %v %v %v", targets, a.leaks(), err)
+	targets, err := w.c.ListTargets(ctx, w.ref)
+	leaks := a.leaks()
+	if err != nil {
+		t.Errorf("ListTargets: got error %v, want none", err)
+	}
+	if len(targets) > 0 {
+		t.Errorf("remaining targets: got %v, want none", targets)
+	}
+	if len(leaks) > 0 {
+		t.Errorf("still open: got %v, want nothing", leaks)
 	}
 	w.ozone("admin check", "", 0)
 }

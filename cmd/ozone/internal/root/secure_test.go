@@ -117,8 +117,11 @@ func TestSecrets(t *testing.T) {
 	wantEqual(t, "display name", u.DisplayName, "Carol")
 	wantEqual(t, "length of the canonical id", len(u.CanonicalID), 64)
 	wantEqual(t, "has a secret", u.HasSecret, false)
-	if r := admin("s3", "getsecret", "-u", "alice"); !strings.HasPrefix(r.out, "awsAccessKey=alice\nawsSecret=") || strings.Contains(r.out, m[1]) {
-		t.Errorf("after revocation: %s", r) // a new one
+	if r := admin("s3", "getsecret", "-u", "alice"); !strings.HasPrefix(r.out, "awsAccessKey=alice\nawsSecret=") {
+		t.Errorf("after revocation: stdout: got %q, want it to start with %q\n%v",
+			r.out, "awsAccessKey=alice\nawsSecret=", r)
+	} else if strings.Contains(r.out, m[1]) {
+		t.Errorf("after revocation: got the old secret in %q, want a new one", r.out)
 	}
 }
 
@@ -129,8 +132,10 @@ func TestAdminKey(t *testing.T) {
 	if err := os.WriteFile(other, bytes.Repeat([]byte("ab"), 32), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if info, err := os.Stat(keyFile); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the admin key's file: %v %v", info, err)
+	if info, err := os.Stat(keyFile); err != nil {
+		t.Errorf("the admin key's file: got error %v, want none", err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("the admin key's file: got mode %o, want 600", info.Mode().Perm())
 	}
 	for _, command := range []string{"sh volume list", "s3 getsecret -u alice", "s3 user list", "admin om roles"} {
 		for _, c := range []struct{ name, define, want string }{
@@ -150,11 +155,16 @@ func TestAdminKey(t *testing.T) {
 		}
 	}
 	open := ozonetest.Start(t).OMAddress()
-	if r := runNetwork(t, open, "-D", "ozone.admin.key.file="+keyFile, "sh", "volume", "list"); r.code != 255 || !strings.Contains(r.err, "open mode") {
-		t.Errorf("an open store: %s", r)
+	if r := runNetwork(t, open, "-D", "ozone.admin.key.file="+keyFile, "sh", "volume", "list"); r.code != 255 {
+		t.Errorf("an open store: exit code: got %v, want 255\n%v", r.code, r)
+	} else if !strings.Contains(r.err, "open mode") {
+		t.Errorf("an open store: stderr: got %q, want it to contain %q", r.err, "open mode")
 	}
-	if r := runNetwork(t, open, "s3", "getsecret", "-u", "alice"); r.code != 0 || !strings.HasPrefix(r.err, "Error: 'ozone s3 getsecret' operation works only when security is enabled.") {
-		t.Errorf("an open store: %s", r)
+	if r := runNetwork(t, open, "s3", "getsecret", "-u", "alice"); r.code != 0 {
+		t.Errorf("an open store: exit code: got %v, want 0\n%v", r.code, r)
+	} else if !strings.HasPrefix(r.err, "Error: 'ozone s3 getsecret' operation works only when security is enabled.") {
+		t.Errorf("an open store: stderr: got %q, want it to start with %q",
+			r.err, "Error: 'ozone s3 getsecret' operation works only when security is enabled.")
 	}
 }
 
@@ -193,8 +203,11 @@ func TestOnTheWire(t *testing.T) {
 	}
 	r := c.ReadObject(t.Context(), o, 0, -1)
 	got, err := io.ReadAll(r)
-	if err != nil || !bytes.Equal(got, planted) {
-		t.Fatalf("%d bytes, %v", len(got), err)
+	if err != nil {
+		t.Fatalf("reading the object: got error %v, want none", err)
+	}
+	if !bytes.Equal(got, planted) {
+		t.Fatalf("reading the object: got %d bytes that differ from the %d wanted", len(got), len(planted))
 	}
 	for _, closer := range []io.Closer{r, c, nodes, om} {
 		if err := closer.Close(); err != nil {
@@ -301,8 +314,12 @@ func TestPagesToken(t *testing.T) {
 			}
 		}
 	}
-	if r := runNetwork(t, store.OMAddress(), "admin", "token"); r.code != 255 || !strings.HasPrefix(r.err, "ADMIN_KEY_REFUSED ") {
-		t.Errorf("without a key: %s", r)
+	r := runNetwork(t, store.OMAddress(), "admin", "token")
+	if r.code != 255 {
+		t.Errorf("without a key: exit code: got %v, want 255\n%v", r.code, r)
+	}
+	if !strings.HasPrefix(r.err, "ADMIN_KEY_REFUSED ") {
+		t.Errorf("without a key: stderr: got %q, want it to start with %q", r.err, "ADMIN_KEY_REFUSED ")
 	}
 }
 

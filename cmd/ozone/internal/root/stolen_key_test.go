@@ -46,8 +46,11 @@ func (w *compromise) ozone(line, in string, code int, want ...string) string {
 	w.Helper()
 	r := runWith(w.c, in, strings.Fields(line)...)
 	for _, text := range append(want, "") {
-		if r.code != code || !strings.Contains(r.out+r.err, text) {
-			w.Fatalf("%s does not end with %d and say %q: %v", line, code, text, r)
+		if r.code != code {
+			w.Fatalf("%v: exit code: got %v, want %v\n%v", line, r.code, code, r)
+		}
+		if !strings.Contains(r.out+r.err, text) {
+			w.Fatalf("%v: output: got %q, want it to contain %q", line, r.out+r.err, text)
 		}
 	}
 	return r.out
@@ -174,8 +177,10 @@ func TestUndoTakesBackReplication(t *testing.T) {
 	replicate("thief", "loot")
 	w.must(nil, w.c.RemoveTarget(w.as("thief"), w.ref, mirror))
 	w.ozone("undo photos --at before --settings -y", "", 255, "add http://127.0.0.1:1/mirror again")
-	if left, err := w.c.ListTargets(t.Context(), w.ref); err != nil || len(left) > 0 {
-		t.Errorf("%v, %v", left, err)
+	if left, err := w.c.ListTargets(t.Context(), w.ref); err != nil {
+		t.Errorf("ListTargets: got error %v, want none", err)
+	} else if len(left) > 0 {
+		t.Errorf("remaining targets: got %v, want none", left)
 	}
 }
 
@@ -439,8 +444,11 @@ func TestUndoNamesTargetsThatItCannotCorrect(t *testing.T) {
 	w.must(w.c.SetTarget(w.as("alice"), w.ref, 0, client.TargetAddress{URL: "http://127.0.0.1:1", Bucket: "mirror"}))
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	r := runWith(w.c, "", strings.Fields("undo photos --at before --exact -y")...)
-	if r.code != 255 || !strings.Contains(r.err, "not sent to http://127.0.0.1:1/mirror") {
-		t.Error(r)
+	if r.code != 255 {
+		t.Errorf("undo: exit code: got %v, want 255\n%v", r.code, r)
+	}
+	if !strings.Contains(r.err, "not sent to http://127.0.0.1:1/mirror") {
+		t.Errorf("undo: stderr: got %q, want it to contain %q", r.err, "not sent to http://127.0.0.1:1/mirror")
 	}
 }
 

@@ -27,8 +27,12 @@ func TestDeletionsWithoutConfirmationFail(t *testing.T) {
 	for _, command := range []string{"sh bucket delete -r vol1/bucket1", "sh volume delete -r vol1", "s3 user delete alice"} {
 		for _, answer := range []string{"", "no\n"} {
 			r := runWith(c, answer, strings.Fields(command)...)
-			if r.code != daemon.ExitFailure || !strings.Contains(r.err, "CANCELED") {
-				t.Errorf("%s, answered %q: %v", command, answer, r)
+			if r.code != daemon.ExitFailure {
+				t.Errorf("%v, answered %q: exit code: got %v, want %v\n%v",
+					command, answer, r.code, daemon.ExitFailure, r)
+			}
+			if !strings.Contains(r.err, "CANCELED") {
+				t.Errorf("%v, answered %q: stderr: got %q, want it to contain %q", command, answer, r.err, "CANCELED")
 			}
 		}
 	}
@@ -50,8 +54,11 @@ var update = flag.Bool("update", false, "rewrite the transcripts in testdata wit
 // and every other line is standard output.
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatal("no transcripts", err)
+	if err != nil {
+		t.Fatalf("transcripts: got error %v, want none", err)
+	}
+	if len(files) == 0 {
+		t.Fatal("transcripts: got 0, want at least 1")
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {

@@ -78,8 +78,10 @@ func TestUndoLeavesWhatWasWrittenAfterItsPreview(t *testing.T) {
 		w.ozone("sh snapshot create s3v/photos before", "", 0)
 		w.deleteAll("app", "manifest", "segment")
 		w.ozone("undo photos --at before --exact", "yes\n", exitCode, "Would restore 2 keys")
-		if o, err := c.StatObject(t.Context(), w.key(written), ""); err != nil || o.Owner != "bob" {
-			t.Errorf("%s is the object of %q: %v", written, o.Owner, err)
+		if o, err := c.StatObject(t.Context(), w.key(written), ""); err != nil {
+			t.Errorf("%v: got error %v, want none", written, err)
+		} else if o.Owner != "bob" {
+			t.Errorf("%v: owner: got %q, want %q", written, o.Owner, "bob")
 		}
 	}
 }

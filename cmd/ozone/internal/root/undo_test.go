@@ -23,8 +23,11 @@ func TestUndoOfManyKeys(t *testing.T) {
 	ozone := func(line, in, want string) string {
 		t.Helper()
 		r := runWith(c, in, strings.Fields(line)...)
-		if r.code != 0 || !strings.Contains(r.out, want) {
-			t.Fatalf("%s does not say %q: %.2000v", line, want, r)
+		if r.code != 0 {
+			t.Fatalf("%v: exit code: got %v, want 0\n%.2000v", line, r.code, r)
+		}
+		if !strings.Contains(r.out, want) {
+			t.Fatalf("%v: want %q on stdout, got:\n%.2000v", line, want, r)
 		}
 		return r.out
 	}
@@ -46,8 +49,12 @@ func TestUndoOfManyKeys(t *testing.T) {
 	ozone("sh snapshot create vol1/many full", "", "")
 	for _, answer := range []string{"", "n\n"} {
 		r := runWith(c, answer, "fs", "-rm", "-r", "-safely", "/vol1/many/dir")
-		if r.code != 1 || !strings.Contains(r.err, "Proceed deleting 1100 files?") {
-			t.Fatalf("-safely, answered %q: %v", answer, r)
+		if r.code != 1 {
+			t.Fatalf("-safely, answered %q: exit code: got %v, want 1\n%v", answer, r.code, r)
+		}
+		if !strings.Contains(r.err, "Proceed deleting 1100 files?") {
+			t.Fatalf("-safely, answered %q: stderr: got %q, want it to contain %q",
+				answer, r.err, "Proceed deleting 1100 files?")
 		}
 	}
 	ozone("fs -rm -r -safely /vol1/many/dir", "Y\n", "Deleted")
@@ -73,8 +80,11 @@ func TestUndoAsks(t *testing.T) {
 		t.Helper()
 		r := runWith(c, in, strings.Fields(line)...)
 		for _, text := range append(want, "") {
-			if r.code != code || !strings.Contains(r.out+r.err, text) {
-				t.Fatalf("%s does not end with %d and say %q: %v", line, code, text, r)
+			if r.code != code {
+				t.Fatalf("%v: exit code: got %v, want %v\n%v", line, r.code, code, r)
+			}
+			if !strings.Contains(r.out+r.err, text) {
+				t.Fatalf("%v: output: got %q, want it to contain %q", line, r.out+r.err, text)
 			}
 		}
 		return r.out
@@ -141,8 +151,11 @@ func undoCommands(t *testing.T) func(line, in string, code int, want string) str
 	ozone := func(line, in string, code int, want string) string {
 		t.Helper()
 		r := runWith(c, in, strings.Fields(line)...)
-		if r.code != code || !strings.Contains(r.out+r.err, want) {
-			t.Fatalf("%s does not end with %d and say %q: %v", line, code, want, r)
+		if r.code != code {
+			t.Fatalf("%v: exit code: got %v, want %v\n%v", line, r.code, code, r)
+		}
+		if !strings.Contains(r.out+r.err, want) {
+			t.Fatalf("%v: output: got %q, want it to contain %q", line, r.out+r.err, want)
 		}
 		return r.out + r.err
 	}
@@ -206,8 +219,11 @@ func TestUndoByUserNamesExpiredObjects(t *testing.T) {
 	ozone := func(line, want string) string {
 		t.Helper()
 		r := runWith(c, "content", strings.Fields(line)...)
-		if r.code != 0 || !strings.Contains(r.out, want) {
-			t.Fatalf("%s does not say %q: %v", line, want, r)
+		if r.code != 0 {
+			t.Fatalf("%v: exit code: got %v, want 0\n%v", line, r.code, r)
+		}
+		if !strings.Contains(r.out, want) {
+			t.Fatalf("%v: stdout: got %q, want it to contain %q", line, r.out, want)
 		}
 		return r.out
 	}

@@ -58,8 +58,10 @@ func (s *sites) put(bucket, key, content string) {
 // wantResync checks that a wait fails before a resync, and succeeds after it.
 func (s *sites) wantResync(target client.Target) {
 	s.t.Helper()
-	if err := awaitTarget(s.t.Context(), cli.Cluster{Client: s.Client}, target, nil, 0); err == nil || !strings.Contains(err.Error(), "replicate resync") {
-		s.t.Errorf("while the target lacks an object: %v", err)
+	if err := awaitTarget(s.t.Context(), cli.Cluster{Client: s.Client}, target, nil, 0); err == nil {
+		s.t.Error("while the target lacks an object: got no error, want one")
+	} else if !strings.Contains(err.Error(), "replicate resync") {
+		s.t.Errorf("while the target lacks an object: got error %q, want it to contain %q", err, "replicate resync")
 	}
 	s.check(nil, s.ResyncTarget(s.t.Context(), target.Source, target.ID))
 	s.check(nil, awaitTarget(s.t.Context(), cli.Cluster{Client: s.Client}, target, nil, 0))
@@ -109,7 +111,9 @@ func TestWaitFailsForADeletionThatWasNotSentOn(t *testing.T) {
 	s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toThree, nil, 0))
 	s.check(s.DeleteObjects(t.Context(), toOne.Source, []client.DeleteKey{{Key: "key"}}, ""))
 	s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toOne, nil, 0))
-	if err := awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toThree, nil, 0); err == nil || !strings.Contains(err.Error(), "only the target") {
-		t.Errorf("the wait has returned %v", err)
+	if err := awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toThree, nil, 0); err == nil {
+		t.Error("the wait: got no error, want one")
+	} else if !strings.Contains(err.Error(), "only the target") {
+		t.Errorf("the wait: got error %q, want it to contain %q", err, "only the target")
 	}
 }

@@ -89,8 +89,10 @@ func TestIncompleteCertificates(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, keyFile)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := certificates(dir); err == nil || !strings.Contains(err.Error(), keyFile) {
-		t.Errorf("without a key: %v", err)
+	if _, err := certificates(dir); err == nil {
+		t.Error("without a key: got no error, want one")
+	} else if !strings.Contains(err.Error(), keyFile) {
+		t.Errorf("without a key: got error %q, want it to contain %q", err, keyFile)
 	}
 	var output strings.Builder
 	s := &cli.Session{Environment: cli.Environment{Err: &output}}
@@ -115,8 +117,10 @@ func TestUnreadableCertificatesAreNotAbsent(t *testing.T) {
 		if err := os.Symlink(link, link); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := certificates(certsDir("", home)); err == nil || !strings.Contains(err.Error(), home) {
-			t.Errorf("%s: %v", name, err)
+		if _, err := certificates(certsDir("", home)); err == nil {
+			t.Errorf("%v: got no error, want one", name)
+		} else if !strings.Contains(err.Error(), home) {
+			t.Errorf("%v: got error %q, want it to contain %q", name, err, home)
 		}
 	}
 }

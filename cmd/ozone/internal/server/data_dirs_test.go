@@ -24,8 +24,10 @@ func TestDefaultFoldersHaveThatOfThePackage(t *testing.T) {
 func TestSeveralURLsInOneArgumentAreRefused(t *testing.T) {
 	for _, arg := range []string{"http://a{1...3}/disk http://b/disk", "http://a{1...3}/disk,http://b/disk"} {
 		_, err := dataDirs(testEnvironment(t), []string{arg})
-		if err == nil || !strings.Contains(err.Error(), "an argument of its own") {
-			t.Errorf("%s: %v", arg, err)
+		if err == nil {
+			t.Errorf("%v: got no error, want one", arg)
+		} else if !strings.Contains(err.Error(), "an argument of its own") {
+			t.Errorf("%v: got error %q, want it to contain %q", arg, err, "an argument of its own")
 		}
 	}
 }

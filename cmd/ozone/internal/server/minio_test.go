@@ -77,8 +77,11 @@ func TestListen(t *testing.T) {
 	}
 	for last := ""; last != "s3:ObjectRemoved:Delete in/first.txt"; got = append(got, last) {
 		e, ok := <-events
-		if !ok || e.Err != nil {
-			t.Fatal("the response ended", e.Err)
+		if !ok {
+			t.Fatal("the response ended, want another event")
+		}
+		if e.Err != nil {
+			t.Fatalf("event: got error %v, want none", e.Err)
 		}
 		for _, r := range e.Records {
 			last = r.EventName + " " + r.S3.Object.Key
@@ -90,8 +93,10 @@ func TestListen(t *testing.T) {
 		}
 	}
 	begin := time.Now()
-	if err := stop(); err != nil || time.Since(begin) > 10*time.Second {
-		t.Errorf("the server stopped after %v: %v", time.Since(begin), err)
+	if err := stop(); err != nil {
+		t.Errorf("stopping the server: got error %v, want none", err)
+	} else if took := time.Since(begin); took > 10*time.Second {
+		t.Errorf("time to stop the server: got %v, want at most %v", took, 10*time.Second)
 	}
 }
 
@@ -119,8 +124,10 @@ func TestWebhookOfMinIO(t *testing.T) {
 	}
 	select {
 	case m := <-messages:
-		if err := json.Unmarshal([]byte(m), &got); err != nil || len(got.Records) != 1 {
-			t.Fatal(m, err)
+		if err := json.Unmarshal([]byte(m), &got); err != nil {
+			t.Fatalf("decoding the message: got error %v, want none\n%v", err, m)
+		} else if len(got.Records) != 1 {
+			t.Fatalf("records: got %v, want 1\n%v", len(got.Records), m)
 		}
 	case <-time.After(time.Minute):
 		t.Fatal("no event has arrived within a minute")
@@ -131,11 +138,17 @@ func TestWebhookOfMinIO(t *testing.T) {
 	if sent := (names{got.EventName, got.Key, r.EventName, r.S3.Object.Key}); sent != want {
 		t.Errorf("the event has %+v, want %+v", sent, want)
 	}
-	if r.S3.Object.ContentType != "text/x" || r.S3.Object.UserMetadata["X-Amz-Meta-Color"] != "red" {
-		t.Errorf("%+v", r.S3.Object)
+	if r.S3.Object.ContentType != "text/x" {
+		t.Errorf("content type: got %q, want %q", r.S3.Object.ContentType, "text/x")
 	}
-	if r.Source.Host != "127.0.0.1" || !strings.Contains(r.Source.UserAgent, "minio-go") {
-		t.Errorf("%+v", r.Source)
+	if r.S3.Object.UserMetadata["X-Amz-Meta-Color"] != "red" {
+		t.Errorf("color in the metadata: got %q, want %q", r.S3.Object.UserMetadata["X-Amz-Meta-Color"], "red")
+	}
+	if r.Source.Host != "127.0.0.1" {
+		t.Errorf("source host: got %q, want %q", r.Source.Host, "127.0.0.1")
+	}
+	if !strings.Contains(r.Source.UserAgent, "minio-go") {
+		t.Errorf("user agent: got %q, want it to contain %q", r.Source.UserAgent, "minio-go")
 	}
 }
 
@@ -192,8 +205,11 @@ func TestMetrics(t *testing.T) {
 		}
 		body, err := io.ReadAll(resp.Body)
 		_ = resp.Body.Close()
-		if err != nil || resp.StatusCode != want {
-			t.Fatalf("%s: %d %.200s %v", auth, resp.StatusCode, body, err)
+		if err != nil {
+			t.Fatalf("%v: got error %v, want none\n%.200s", auth, err, body)
+		}
+		if resp.StatusCode != want {
+			t.Fatalf("%v: status: got %v, want %v\n%.200s", auth, resp.StatusCode, want, body)
 		}
 		for _, name := range []string{"ozone_om_missing_objects", "ozone_datanode_disk_bytes", "ozone_s3g_requests_total", "process_open_fds", `server="datanode-1"`} {
 			if want == http.StatusOK && !strings.Contains(string(body), name) {

@@ -16,11 +16,18 @@ func TestProtectionsAreKeptOrStopTheStart(t *testing.T) {
 	} {
 		e := testEnvironment(t, strings.Fields(vars)...)
 		set, err := e.settings()
-		if (err == nil) != starts || starts && len(e.unsupported()) > 0 {
-			t.Errorf("%s: %v; ignored: %v", vars, err, e.unsupported())
+		if (err == nil) != starts {
+			t.Errorf("%v: got error %v, want success: %v", vars, err, starts)
+		} else if starts && len(e.unsupported()) > 0 {
+			t.Errorf("%v: ignored variables: got %v, want none", vars, e.unsupported())
 		}
-		if vars == hook && (set["mini.s3g.audit.webhook.url"] != "http://a" || set["mini.s3g.audit.webhook.token"] != "t") {
-			t.Errorf("settings: %v", set)
+		if vars == hook {
+			if got := set["mini.s3g.audit.webhook.url"]; got != "http://a" {
+				t.Errorf("URL of the webhook: got %q, want %q", got, "http://a")
+			}
+			if got := set["mini.s3g.audit.webhook.token"]; got != "t" {
+				t.Errorf("token of the webhook: got %q, want %q", got, "t")
+			}
 		}
 	}
 }
@@ -44,7 +51,9 @@ func TestDefaultSecrets(t *testing.T) {
 	if root.secretKey != "secret-password" {
 		t.Errorf("the secret key is %q, want secret-password", root.secretKey)
 	}
-	if set, err := e.settings(); err != nil || set["ozone.s3g.sse.keys"] != "k:AAAA" {
-		t.Errorf("%v, %v", set, err)
+	if set, err := e.settings(); err != nil {
+		t.Errorf("settings: got error %v, want none", err)
+	} else if set["ozone.s3g.sse.keys"] != "k:AAAA" {
+		t.Errorf("ozone.s3g.sse.keys: got %q, want %q", set["ozone.s3g.sse.keys"], "k:AAAA")
 	}
 }

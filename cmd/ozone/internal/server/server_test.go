@@ -67,8 +67,10 @@ func TestCredentials(t *testing.T) {
 			if err != nil {
 				text = err.Error()
 			}
-			if !strings.Contains(text, c.want) || err == nil && text != c.want {
-				t.Errorf("got %q, want %q", text, c.want)
+			if !strings.Contains(text, c.want) {
+				t.Errorf("result: got %q, want it to contain %q", text, c.want)
+			} else if err == nil && text != c.want {
+				t.Errorf("credentials: got %q, want %q", text, c.want)
 			}
 		})
 	}
@@ -80,8 +82,11 @@ func TestLogLevel(t *testing.T) {
 		var out strings.Builder
 		log := options{json: true}.logger(testConfig(t, define), &out)
 		log.Info().Msg("hello")
-		if !strings.Contains(out.String(), want) || want == "" && out.Len() > 0 {
-			t.Errorf("%s: %q", define, out.String())
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%v: log: got %q, want it to contain %q", define, out.String(), want)
+		}
+		if want == "" && out.Len() > 0 {
+			t.Errorf("%v: log: got %q, want nothing", define, out.String())
 		}
 	}
 }
@@ -129,8 +134,12 @@ func TestMessageBrokers(t *testing.T) {
 		"A=minio:amqp://u:p@rabbit:5672?durable=false&exchange=e&exchange_type=fanout",
 		"K=minio:kafkas://u:a%2Cb@k1:9092/events?broker=k2%3A9092&sasl=scram-sha-512", "M=minio:mqtts://u:p@mqtt:8883/a/b",
 	}
-	if names := e.unsupported(); !slices.Equal(specs, wantSpecs) || len(names) > 0 {
-		t.Errorf("got  %q\nwant %q\nunsupported: %v", specs, wantSpecs, names)
+	names := e.unsupported()
+	if !slices.Equal(specs, wantSpecs) {
+		t.Errorf("targets: got %q, want %q", specs, wantSpecs)
+	}
+	if len(names) > 0 {
+		t.Errorf("unsupported variables: got %v, want none", names)
 	}
 }
 
@@ -268,8 +277,10 @@ func TestPrecedence(t *testing.T) {
 		err := options{address: test.flag}.configure(c, env, "")
 		got := fmt.Sprintf("http=%s https=%s warnings=%d", c.String("ozone.s3g.http-address"),
 			c.String("ozone.s3g.https-address"), len(env.warnings)+len(c.WithoutEffect(nil)))
-		if err != nil || got != test.want {
-			t.Errorf("%+v: got %s, %v", test, got, err)
+		if err != nil {
+			t.Errorf("%+v: got error %v, want none", test, err)
+		} else if got != test.want {
+			t.Errorf("%+v: got %v, want %v", test, got, test.want)
 		}
 	}
 }

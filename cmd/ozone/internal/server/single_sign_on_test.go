@@ -40,8 +40,11 @@ func TestSingleSignOnVariables(t *testing.T) {
 			t.Errorf("%s: %s, want %s", variables, got, want)
 		}
 		var shown strings.Builder
-		if err := c.WriteXML(&shown); err != nil || strings.Contains(shown.String(), "hush") {
-			t.Errorf("%s: /conf shows the client secret, or fails: %v", variables, err)
+		if err := c.WriteXML(&shown); err != nil {
+			t.Errorf("%v: WriteXML: got error %v, want none", variables, err)
+		} else if strings.Contains(shown.String(), "hush") {
+			t.Errorf("%v: /conf shows the client secret: got %q, want it not to contain %q",
+				variables, shown.String(), "hush")
 		}
 	}
 }

@@ -27,8 +27,10 @@ func TestParsePointInTime(t *testing.T) {
 		"":                           "", "25:00": "", "-5m ago": "", "a while ago": "", "2026-12-01 10:31": "",
 	} {
 		got, err := parsePointInTime(text, now)
-		if (err != nil) != (want == "") || (err == nil && got.String() != want) {
-			t.Errorf("%q is %v, %v; want %q", text, got, err, want)
+		if (err != nil) != (want == "") {
+			t.Errorf("%q: got %v and error %v, want an error: %v", text, got, err, want == "")
+		} else if err == nil && got.String() != want {
+			t.Errorf("%q: got %q, want %q", text, got.String(), want)
 		}
 	}
 }

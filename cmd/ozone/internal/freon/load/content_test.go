@@ -16,12 +16,15 @@ func TestContentIsTheSameEverywhere(t *testing.T) {
 	const size = period + 4711
 	c := NewContent(size)
 	whole, err := io.ReadAll(c.Reader())
-	if err != nil || len(whole) != size {
-		t.Fatal(len(whole), err)
+	if err != nil {
+		t.Fatalf("reading the content: got error %v, want none", err)
+	}
+	if len(whole) != size {
+		t.Fatalf("length: got %v, want %v", len(whole), size)
 	}
 	sum := md5.Sum(whole)
-	if c.ETag() != hex.EncodeToString(sum[:]) {
-		t.Error("the ETag is not the MD5 of the body")
+	if got, want := c.ETag(), hex.EncodeToString(sum[:]); got != want {
+		t.Errorf("ETag: got %v, want the MD5 of the body, %v", got, want)
 	}
 	if err := iotest.TestReader(NewContent(1000).Reader(), whole[:1000]); err != nil {
 		t.Error(err)

@@ -44,8 +44,11 @@ func TestHistogramModel(t *testing.T) {
 func TestBucketsAreContiguous(t *testing.T) {
 	for b := 1; b < 58*subBuckets; b++ {
 		first := upperBound(b-1) + 1
-		if bucketOf(first) != b || bucketOf(upperBound(b)) != b {
-			t.Fatalf("bucket %d: %d..%d fall into %d and %d", b, first, upperBound(b), bucketOf(first), bucketOf(upperBound(b)))
+		if got := bucketOf(first); got != b {
+			t.Fatalf("bucket of the lower bound %d: got %v, want %v", first, got, b)
+		}
+		if got := bucketOf(upperBound(b)); got != b {
+			t.Fatalf("bucket of the upper bound %d: got %v, want %v", upperBound(b), got, b)
 		}
 	}
 	if b := bucketOf(math.MaxInt64); b >= 64*subBuckets {
@@ -66,7 +69,10 @@ func TestHistogramMoments(t *testing.T) {
 	for _, ms := range []int{2, 4, 4, 4, 5, 5, 7, 9} {
 		h.Add(time.Duration(ms) * time.Millisecond)
 	}
-	if m, s := h.Mean().Round(time.Microsecond), h.StdDev().Round(time.Microsecond); m != 5*time.Millisecond || s != 2*time.Millisecond {
-		t.Errorf("mean %s, deviation %s; want 5ms, 2ms", m, s)
+	if got := h.Mean().Round(time.Microsecond); got != 5*time.Millisecond {
+		t.Errorf("mean: got %v, want %v", got, 5*time.Millisecond)
+	}
+	if got := h.StdDev().Round(time.Microsecond); got != 2*time.Millisecond {
+		t.Errorf("deviation: got %v, want %v", got, 2*time.Millisecond)
 	}
 }

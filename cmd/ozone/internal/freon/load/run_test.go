@@ -113,8 +113,11 @@ func TestRunEnds(t *testing.T) {
 			}
 			return wait(ctx, n)
 		})
-		if !errors.Is(r.Err, context.Canceled) || r.Failures != 0 {
-			t.Errorf("%d failed, %v", r.Failures, r.Err)
+		if !errors.Is(r.Err, context.Canceled) {
+			t.Errorf("the run: got error %v, want %v", r.Err, context.Canceled)
+		}
+		if r.Failures != 0 {
+			t.Errorf("failures: got %v, want 0", r.Failures)
 		}
 	})
 }
@@ -152,7 +155,9 @@ func compare(t *testing.T, file string, got []byte) {
 		}
 	}
 	want, err := os.ReadFile(file)
-	if err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%v; got\n%s", err, got)
+	if err != nil {
+		t.Errorf("%v: got error %v, want none", file, err)
+	} else if !bytes.Equal(got, want) {
+		t.Errorf("%v: got\n%s\nwant\n%s", file, got, want)
 	}
 }

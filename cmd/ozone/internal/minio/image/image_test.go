@@ -24,8 +24,11 @@ func TestScriptsAsWithBash(t *testing.T) {
 	testenv.Slow(t)
 	links, err := os.ReadDir("../../../../../compose/rootfs/bin")
 	self, noSelf := os.Executable()
-	if err != nil || noSelf != nil {
-		t.Fatal(err, noSelf)
+	if err != nil {
+		t.Fatalf("listing the links: got error %v, want none", err)
+	}
+	if noSelf != nil {
+		t.Fatalf("finding the executable: got error %v, want none", noSelf)
 	}
 	bin := t.TempDir()
 	for _, link := range links {

@@ -41,8 +41,11 @@ func TestAdmin(t *testing.T) {
 	c.contains("admin info my", "online")
 	token := regexp.MustCompile("bearer_token: (.*)").FindStringSubmatch(c.must("admin prometheus generate my"))
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, endpoint+"/minio/v2/metrics/cluster", nil)
-	if err != nil || token == nil {
-		t.Fatal(token, err)
+	if err != nil {
+		t.Fatalf("making the request: got error %v, want none", err)
+	}
+	if token == nil {
+		t.Fatal("got no bearer_token in the generated configuration, want one")
 	}
 	req.Header.Set("Authorization", "Bearer "+token[1])
 	resp, err := http.DefaultClient.Do(req)

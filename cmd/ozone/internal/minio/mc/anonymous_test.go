@@ -116,8 +116,12 @@ func TestAnonymousAccessIsAsSet(t *testing.T) {
 				}
 			}
 			shown := strings.Split(p.must("anonymous get s/photos/"+folder), "`")[3]
-			if got := p.tried(folder); got != want || (shown != "custom" && letters[shown] != got) {
-				t.Fatalf("with %v, %q allows %q and is shown as %s; want %q", set, folder, got, shown, want)
+			got := p.tried(folder)
+			if got != want {
+				t.Fatalf("with %v: %q allows %q, want %q", set, folder, got, want)
+			}
+			if shown != "custom" && letters[shown] != got {
+				t.Fatalf("with %v: %q is shown as %v, want custom or the name for %q", set, folder, shown, got)
 			}
 		}
 		if p.gets("?uploads") != strings.Contains(set[""], "w") {
@@ -230,8 +234,10 @@ func TestAnonymousAccessByObjectACL(t *testing.T) {
 	p.must("anonymous set private s/photos/a")
 	p.put("/a?acl", "public-read", "")
 	p.block("IgnorePublicAcls")
-	if out := p.must("anonymous get s/photos/a"); !strings.HasSuffix(out, "`private`\n") || p.gets("/a") {
-		t.Errorf("while public ACLs are ignored: %s", out)
+	if out := p.must("anonymous get s/photos/a"); !strings.HasSuffix(out, "`private`\n") {
+		t.Errorf("while public ACLs are ignored: output: got %q, want it to end with %q", out, "`private`\n")
+	} else if p.gets("/a") {
+		t.Error("while public ACLs are ignored: an anonymous GET succeeds, want a refusal")
 	}
 }
 

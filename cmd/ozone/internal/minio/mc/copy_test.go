@@ -54,8 +54,12 @@ func TestCopiesStayEncrypted(t *testing.T) {
 		c.must("cp my/bucket/a my/other/b")
 		c.must("mv my/other/b my/bucket/c")
 		got, want := header("c"), header("a")
-		if got.Get(encrypt.SseGenericHeader) == "" || got.Get(encrypt.SseKmsKeyID) != want.Get(encrypt.SseKmsKeyID) {
-			t.Errorf("%s: the copy has %v, want %v", kind, got, want)
+		if got.Get(encrypt.SseGenericHeader) == "" {
+			t.Errorf("%v: the copy has the headers %v, want %v among them", kind, got, encrypt.SseGenericHeader)
+		}
+		if got.Get(encrypt.SseKmsKeyID) != want.Get(encrypt.SseKmsKeyID) {
+			t.Errorf("%v: KMS key of the copy: got %q, want %q",
+				kind, got.Get(encrypt.SseKmsKeyID), want.Get(encrypt.SseKmsKeyID))
 		}
 	}
 	c.must("encrypt set sse-kms first my/bucket")

@@ -72,8 +72,12 @@ func TestChangedDownloadFails(t *testing.T) {
 				c.fails(command+" my/copies/", "differs")
 			}
 			files, _ := os.ReadDir(dir)
-			if copies := c.must("ls my/copies"); copies != "" || len(files) > 0 {
-				t.Errorf("wrong copies are left: %v %s", files, copies)
+			copies := c.must("ls my/copies")
+			if copies != "" {
+				t.Errorf("wrong copies left in the bucket: got %q, want none", copies)
+			}
+			if len(files) > 0 {
+				t.Errorf("wrong copies left in the folder: got %v, want none", files)
 			}
 			c.contains("cat my/source/key", "content")
 		})

@@ -161,8 +161,12 @@ func TestInterruptions(t *testing.T) {
 	} {
 		getenv := func(name string) string { return c.vars[name] }
 		code := Main(interrupted, strings.Fields(command), nil, io.Discard, io.Discard, getenv)
-		if _, err := os.Stat("dir/file"); err != nil || code != 1 {
-			t.Fatalf("%s: exit code %d; the file: %v", command, code, err)
+		_, err := os.Stat("dir/file")
+		if err != nil {
+			t.Fatalf("%v: the file: got error %v, want none", command, err)
+		}
+		if code != 1 {
+			t.Fatalf("%v: exit code: got %v, want 1", command, code)
 		}
 	}
 }

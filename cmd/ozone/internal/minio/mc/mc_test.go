@@ -38,8 +38,11 @@ func (c client) run(in, command string) (out, errs string, code int) {
 func (c client) must(command string) string {
 	c.Helper()
 	out, errs, code := c.run("", command)
-	if code != 0 || errs != "" {
-		c.Fatalf("mc %s: %d %s", command, code, errs)
+	if code != 0 {
+		c.Fatalf("mc %v: exit code: got %v, want 0\n%v", command, code, errs)
+	}
+	if errs != "" {
+		c.Fatalf("mc %v: stderr: got %q, want none", command, errs)
 	}
 	return out
 }
@@ -168,8 +171,10 @@ func TestObjects(t *testing.T) {
 		}
 	}
 	c.must("cp -r env/bucket/src/ " + dir + "/back")
-	if b, err := os.ReadFile(dir + "/back/in/deep.txt"); err != nil || string(b) != "in/deep.txt" {
-		t.Errorf("%q %v", b, err)
+	if b, err := os.ReadFile(dir + "/back/in/deep.txt"); err != nil {
+		t.Errorf("the downloaded file: got error %v, want none", err)
+	} else if string(b) != "in/deep.txt" {
+		t.Errorf("the downloaded file: got %q, want %q", b, "in/deep.txt")
 	}
 
 	c.must("rm env/bucket/piped")
@@ -220,8 +225,10 @@ func TestMove(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	c.must("mv my/bucket/new " + file)
 	c.fails("mv "+file+" "+filepath.Dir(file), "the same")
-	if b, err := os.ReadFile(file); err != nil || string(b) != "content" {
-		t.Errorf("%q %v", b, err)
+	if b, err := os.ReadFile(file); err != nil {
+		t.Errorf("the moved file: got error %v, want none", err)
+	} else if string(b) != "content" {
+		t.Errorf("the moved file: got %q, want %q", b, "content")
 	}
 }
 
@@ -250,8 +257,12 @@ func TestPipes(t *testing.T) {
 		read <- string(b)
 	}()
 	c.must("cp my/bucket/key " + pipe)
-	if info, err := os.Lstat(pipe); err != nil || info.Mode().IsRegular() {
-		t.Fatalf("the pipe has been replaced: %v, %v", info, err)
+	info, err := os.Lstat(pipe)
+	if err != nil {
+		t.Fatalf("the pipe: got error %v, want none", err)
+	}
+	if info.Mode().IsRegular() {
+		t.Fatalf("the pipe has been replaced: got mode %v, want a pipe", info.Mode())
 	}
 	if got := <-read; got != "content" {
 		t.Errorf("the pipe had %q", got)
@@ -309,8 +320,10 @@ func TestMoveFolder(t *testing.T) {
 	dir := t.TempDir()
 	c.must("mv -r my/bucket/out/ " + dir + "/back")
 	c.fails("mv -r "+dir+"/back/ "+dir+"/back/in", "the target is in the source")
-	if b, err := os.ReadFile(dir + "/back/deep/b"); err != nil || string(b) != "in/deep/b" {
-		t.Errorf("%q %v", b, err)
+	if b, err := os.ReadFile(dir + "/back/deep/b"); err != nil {
+		t.Errorf("the moved file: got error %v, want none", err)
+	} else if string(b) != "in/deep/b" {
+		t.Errorf("the moved file: got %q, want %q", b, "in/deep/b")
 	}
 	if out := c.must("ls -r my/bucket/out/"); out != "" {
 		t.Errorf("still there: %s", out)
@@ -426,8 +439,10 @@ func TestJSON(t *testing.T) {
 			t.Errorf("stat of a missing key: got %s, want it to contain %s", out, want)
 		}
 	}
-	if out, _, code := c.run("", "--json tree my/bucket"); code != 1 || !strings.Contains(out, "has no --json") {
-		t.Errorf("%d %s", code, out)
+	if out, _, code := c.run("", "--json tree my/bucket"); code != 1 {
+		t.Errorf("--json tree: exit code: got %v, want 1\n%v", code, out)
+	} else if !strings.Contains(out, "has no --json") {
+		t.Errorf("--json tree: output: got %q, want it to contain %q", out, "has no --json")
 	}
 }
 
@@ -479,8 +494,10 @@ func TestParseHost(t *testing.T) {
 		"http://u:p/a@b@h":                   {URL: "http://h", AccessKey: "u", SecretKey: "p/a@b"},
 		"https://user:password:token@h:9000": {URL: "https://h:9000", AccessKey: "user", SecretKey: "password", SessionToken: "token"},
 	} {
-		if got, err := parseHost(value); err != nil || got != want {
-			t.Errorf("%s: %+v %v", value, got, err)
+		if got, err := parseHost(value); err != nil {
+			t.Errorf("%v: got error %v, want none", value, err)
+		} else if got != want {
+			t.Errorf("%v: got %+v, want %+v", value, got, want)
 		}
 	}
 	if _, err := parseHost("localhost:9000"); err == nil {
@@ -494,7 +511,9 @@ func TestMakeFolder(t *testing.T) {
 	t.Chdir(t.TempDir())
 	c.must("mb -p uploads ./second/")
 	c.fails("mb -p locl/photos", `no alias "locl"`)
-	if entries, err := os.ReadDir("."); len(entries) != 2 || err != nil {
-		t.Error(entries, err)
+	if entries, err := os.ReadDir("."); err != nil {
+		t.Errorf("ReadDir: got error %v, want none", err)
+	} else if len(entries) != 2 {
+		t.Errorf("folders: got %v, want 2", entries)
 	}
 }

@@ -72,8 +72,11 @@ func TestMirrorGoesOnAfterADanglingLink(t *testing.T) {
 	lines, stop := c.background("mirror --watch dir my/bucket")
 	defer stop()
 	for range 2 {
-		if !lines.Scan() || !strings.Contains(lines.Text(), "skipped: a;") {
-			t.Fatalf("--watch prints %q", lines.Text())
+		if !lines.Scan() {
+			t.Fatal("--watch: the output has ended, want another line")
+		}
+		if !strings.Contains(lines.Text(), "skipped: a;") {
+			t.Fatalf("--watch: got %q, want it to contain %q", lines.Text(), "skipped: a;")
 		}
 	}
 }

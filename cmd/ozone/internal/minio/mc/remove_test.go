@@ -57,9 +57,10 @@ func TestVersions(t *testing.T) {
 	c.contains("cat my/bucket/key", "second")
 	c.must("rm --version-id null my/bucket/key")
 	c.must("rm --force --versions my/bucket/key")
-	if out := c.must("ls --versions --recursive my/bucket"); strings.Contains(out, " key\n") || !strings.Contains(out,
-		" key2\n") {
-		t.Errorf("after rm --versions: %s", out)
+	if out := c.must("ls --versions --recursive my/bucket"); strings.Contains(out, " key\n") {
+		t.Errorf("the listing after rm --versions: got %q, want it not to contain %q", out, " key\n")
+	} else if !strings.Contains(out, " key2\n") {
+		t.Errorf("the listing after rm --versions: got %q, want it to contain %q", out, " key2\n")
 	}
 }
 
@@ -138,8 +139,12 @@ func TestInterruptedMirrorRemovesNothing(t *testing.T) {
 	cancel()
 	args := []string{"mirror", "--remove", "my/bucket", dir}
 	code := Main(interrupted, args, nil, io.Discard, io.Discard, func(name string) string { return c.vars[name] })
-	if _, err := os.Stat(filepath.Join(dir, "key")); err != nil || code != 1 {
-		t.Errorf("exit code %d; the file: %v", code, err)
+	_, err := os.Stat(filepath.Join(dir, "key"))
+	if err != nil {
+		t.Errorf("the file: got error %v, want none", err)
+	}
+	if code != 1 {
+		t.Errorf("exit code: got %v, want 1", code)
 	}
 }
 

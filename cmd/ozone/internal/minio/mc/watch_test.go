@@ -49,8 +49,10 @@ func TestWatch(t *testing.T) {
 			}
 		}
 	}()
-	if !lines.Scan() || !strings.HasSuffix(lines.Text(), " my/bucket/in/key") {
-		t.Errorf("%q", lines.Text())
+	if !lines.Scan() {
+		t.Error("the output has ended, want an event")
+	} else if !strings.HasSuffix(lines.Text(), " my/bucket/in/key") {
+		t.Errorf("event: got %q, want it to end with %q", lines.Text(), " my/bucket/in/key")
 	}
 	close(done)
 	<-written
@@ -109,8 +111,11 @@ func TestMirrorWatch(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o666); err != nil {
 			t.Fatal(err)
 		}
-		if !lines.Scan() || !strings.HasSuffix(lines.Text(), "-> `my/bucket/"+name+"`") {
-			t.Fatalf("%q", lines.Text())
+		if !lines.Scan() {
+			t.Fatalf("the output has ended, want a line about %v", name)
+		}
+		if !strings.HasSuffix(lines.Text(), "-> `my/bucket/"+name+"`") {
+			t.Fatalf("output: got %q, want it to end with %q", lines.Text(), "-> `my/bucket/"+name+"`")
 		}
 	}
 }

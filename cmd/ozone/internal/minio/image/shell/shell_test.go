@@ -58,8 +58,11 @@ func TestScripts(t *testing.T) {
 		cmd := command(t, c.args...)
 		cmd.Stdin = strings.NewReader(c.in)
 		out, _ := cmd.CombinedOutput()
-		if cmd.ProcessState.ExitCode() != c.code || c.out != "" && string(out) != c.out {
-			t.Errorf("%q: %d %q", c.args, cmd.ProcessState.ExitCode(), out)
+		if cmd.ProcessState.ExitCode() != c.code {
+			t.Errorf("%q: exit code: got %v, want %v\n%s", c.args, cmd.ProcessState.ExitCode(), c.code, out)
+		}
+		if c.out != "" && string(out) != c.out {
+			t.Errorf("%q: output: got %q, want %q", c.args, out, c.out)
 		}
 	}
 }
@@ -86,8 +89,12 @@ func TestSignal(t *testing.T) {
 	}
 	m, _ := out.Read(buf[n:])
 	_ = cmd.Wait()
-	if got := string(buf[:n+m]); got != "ready\nstopped\n" || cmd.ProcessState.ExitCode() != exitStopped {
-		t.Errorf("%q %v", got, cmd.ProcessState)
+	got := string(buf[:n+m])
+	if got != "ready\nstopped\n" {
+		t.Errorf("output: got %q, want %q", got, "ready\nstopped\n")
+	}
+	if cmd.ProcessState.ExitCode() != exitStopped {
+		t.Errorf("exit code: got %v, want %v", cmd.ProcessState.ExitCode(), exitStopped)
 	}
 }
 
@@ -104,8 +111,11 @@ func TestTrap(t *testing.T) {
 	}
 	rest, _ := io.ReadAll(out)
 	_ = cmd.Wait()
-	if string(rest) != "bye\n" || cmd.ProcessState.ExitCode() != 7 {
-		t.Errorf("%q %v", rest, cmd.ProcessState)
+	if string(rest) != "bye\n" {
+		t.Errorf("output: got %q, want %q", rest, "bye\n")
+	}
+	if cmd.ProcessState.ExitCode() != 7 {
+		t.Errorf("exit code: got %v, want 7", cmd.ProcessState.ExitCode())
 	}
 }
 
@@ -120,8 +130,11 @@ func TestTCP(t *testing.T) {
 		out, err := command(t, "-c", `try() { if eval "$1"; then echo open; else echo closed; fi; }
 			try ":> `+path+`"; try "echo > `+path+`"; try ": < `+path+`"`).Output()
 		_ = l.Close()
-		if string(out) != want || err != nil {
-			t.Errorf("%q, %v", out, err)
+		if string(out) != want {
+			t.Errorf("output: got %q, want %q", out, want)
+		}
+		if err != nil {
+			t.Errorf("the script: got error %v, want none", err)
 		}
 	}
 }
