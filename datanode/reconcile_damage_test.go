@@ -140,7 +140,7 @@ func TestAHiddenBlockDoesNotPreventHealing(t *testing.T) {
 	r.check(0, map[uint64][]byte{2: saved})
 }
 
-func TestTheOnlyLogIsHealedWithoutRoomForACopy(t *testing.T) {
+func TestTheOnlyLogIsHealedWithoutSpaceForACopy(t *testing.T) {
 	r, lost, saved := newRig(t, 2), blockData(1, 1000), blockData(2, 1000)
 	for i, data := range [][]byte{lost, saved} {
 		r.om.know(uint64(i+1), data)
@@ -180,7 +180,7 @@ func (r *rig) restartDamagedOnFullDisk() {
 	})
 }
 
-func TestAReplicaIsHealedWithoutRoomForACopy(t *testing.T) {
+func TestAReplicaIsHealedWithoutSpaceForACopy(t *testing.T) {
 	r, rotten, lacking := newRig(t, 2), blockData(1, 1000), blockData(2, 1000)
 	for i, data := range [][]byte{rotten, lacking} {
 		r.om.know(uint64(i+1), data)

@@ -7,7 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/safety"
 )
 
-func TestLastOMWithRoomMayNotStop(t *testing.T) {
+func TestLastOMWithSpaceMayNotStop(t *testing.T) {
 	var census safety.Census
 	oms := make([]membership.Standing, 3)
 	for i, id := range []string{"om1", "om2", "om3"} {

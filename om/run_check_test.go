@@ -88,7 +88,7 @@ func TestCheckReadsTheFilesOfFollowers(t *testing.T) {
 	})
 }
 
-func TestAFindingHoldsBackOnlyWhatItCastsDoubtOn(t *testing.T) {
+func TestAFindingHoldsBackOnlyUnsafeDeletions(t *testing.T) {
 	for last, want := range map[*ompb.CheckReport][]uint64{
 		nil: {1, 2, 3, 4}, {DamagedContainers: []uint64{7}}: {2, 3, 4}, {DeletionsStopped: true}: {4},
 	} {

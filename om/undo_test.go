@@ -23,9 +23,9 @@ func forkBucket(source *ompb.BucketRef, name string) (*ompb.Request, *ompb.Bucke
 	return &ompb.Request{User: "u", Op: &ompb.Request_ForkBucket{ForkBucket: op}}, &ompb.BucketRef{Volume: source.Volume, Bucket: name}
 }
 
-// TestDeletionsMakeRoomInAFullStore: with the default window, the blocks of deleted objects stay while there is space.
+// TestDeletionsFreeSpaceInAFullStore: with the default window, the blocks of deleted objects stay while there is space.
 // When there is none, those of a short-lived object are deleted, and the status says how to free the others.
-func TestDeletionsMakeRoomInAFullStore(t *testing.T) {
+func TestDeletionsFreeSpaceInAFullStore(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())
 	cfg.History = DefaultConfig().History
 	cfg.DiskSpace = func() (uint64, uint64, error) { return 100 << 30, 50 << 30, nil }

@@ -163,7 +163,7 @@ func (m *machine) fillWithOtherFile(member int) {
 }
 
 // A disk with the journal is lost while other files fill the only disk without the journal.
-func TestAdviceWithoutRoomForTheJournal(t *testing.T) {
+func TestAdviceWithoutSpaceForTheJournal(t *testing.T) {
 	testenv.Slow(t)
 	m := newMachine(t, 4, func(o *Options) {
 		o.TablesDir = t.TempDir()

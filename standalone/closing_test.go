@@ -173,10 +173,10 @@ func TestTinyContainers(t *testing.T) {
 	testenv.Eventually(t, "containers are closed", func() bool { return states(t, c)["CLOSED"] > 2 })
 }
 
-// paced is a body with about 10 MB/s, so that containers fill up and close during the upload.
-type paced struct{ io.Reader }
+// throttledReader is a body with about 10 MB/s, so that containers fill up and close during the upload.
+type throttledReader struct{ io.Reader }
 
-func (p paced) Read(b []byte) (int, error) {
+func (p throttledReader) Read(b []byte) (int, error) {
 	n, err := p.Reader.Read(b[:min(len(b), 64<<10)])
 	time.Sleep(time.Duration(n) * 100 * time.Nanosecond)
 	return n, err
@@ -184,7 +184,7 @@ func (p paced) Read(b []byte) (int, error) {
 
 func putAndCheck(t *testing.T, c *Cluster, ref client.KeyRef, seed uint64, size int) {
 	data := randomBody(seed, size)
-	_, err := c.Client().PutObject(t.Context(), ref, paced{bytes.NewReader(data)}, client.PutOptions{})
+	_, err := c.Client().PutObject(t.Context(), ref, throttledReader{bytes.NewReader(data)}, client.PutOptions{})
 	if err == nil {
 		err = stored(t.Context(), c, ref, data)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // Six folders of one file system store 4+2 shards, so two thirds of its space are usable for objects.
-func TestVeeamAndTheStatusHaveTheSameRoom(t *testing.T) {
+func TestVeeamAndTheStatusHaveTheSameSpace(t *testing.T) {
 	m := newMachine(t, 6, func(o *Options) {
 		if err := o.Conf.Set("mini.om.encoding.default", "rs-4-2", "test"); err != nil {
 			t.Fatal(err)

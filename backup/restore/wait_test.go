@@ -39,7 +39,7 @@ func TestWaitSucceedsOnlyWithAllCopies(t *testing.T) {
 	})
 }
 
-func TestWaitGivesUpWithoutRoom(t *testing.T) {
+func TestWaitGivesUpWithoutSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var space spaceWatch
 		store := slowCopy{began: time.Now()}

@@ -480,7 +480,7 @@ func TestRehearsal(t *testing.T) {
 }
 
 // The store is restored from a copy of the backup, and is going to write to the repository that its original still uses.
-func TestResumeLooksAtBothPlaces(t *testing.T) {
+func TestResumeLooksAtBothRepositories(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	live, copied := dir+"/live", dir+"/copy"

@@ -40,7 +40,7 @@ func TestKills(t *testing.T) {
 func TestScheduleIsReplayable(t *testing.T) {
 	s := &schedule{
 		seed: 7, roles: []role{om, om, om, datanode, datanode, datanode, gateway, gateway}, kinds: Kinds(),
-		places: Places(), pause: time.Second, down: time.Second, frozen: time.Second,
+		failpoints: Failpoints(), pause: time.Second, down: time.Second, frozen: time.Second,
 	}
 	again := *s
 	came := map[Kind]int{}

@@ -12,10 +12,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
-// TestPlacesAreTheSources checks that the table of places has all failpoints of the source code.
-func TestPlacesAreTheSources(t *testing.T) {
+// TestAllFailpointsAreListed checks that the table has all failpoints of the source code.
+func TestAllFailpointsAreListed(t *testing.T) {
 	for _, name := range inSource(t) {
-		if !slices.Contains(Places(), name) {
+		if !slices.Contains(Failpoints(), name) {
 			t.Errorf("%s is in the source but not in the table", name)
 		}
 	}
@@ -65,8 +65,8 @@ func TestEveryFailpoint(t *testing.T) {
 			if name == "encoding" {
 				cfg.Scheme, cfg.Datanodes, cfg.Frozen, cfg.Settle = "rs-2-2-1024k", 4, 0, 4*time.Minute
 			}
-			for _, p := range places {
-				if p.encoding == (cfg.Scheme != "") && p.upkeep == cfg.Upkeep && (cfg.Upkeep || snapshotPlace(p.name) == (oms == 3)) &&
+			for _, p := range failpoints {
+				if p.encoding == (cfg.Scheme != "") && p.upkeep == cfg.Upkeep && (cfg.Upkeep || isSnapshotFailpoint(p.name) == (oms == 3)) &&
 					slices.Contains(there, p.name) {
 					cfg.Once = append(cfg.Once, p.name)
 				}
@@ -76,7 +76,7 @@ func TestEveryFailpoint(t *testing.T) {
 				t.Errorf("not come to: %v", report.Missed)
 			}
 			if report.Kills != len(cfg.Once) {
-				t.Errorf("%d deaths at %d places", report.Kills, len(cfg.Once))
+				t.Errorf("%d deaths at %d failpoints", report.Kills, len(cfg.Once))
 			}
 		})
 	}

@@ -157,8 +157,8 @@ func (f *faults) strike(ctx context.Context, e event, s *server) error {
 	case Failpoint:
 		s.Kill()
 		f.kills++
-		s.armed = e.place
-		s.Env = []string{fmt.Sprintf("MINI_OZONE_FAILPOINTS=%s=kill@%d", e.place, e.hit)}
+		s.armed = e.failpoint
+		s.Env = []string{fmt.Sprintf("MINI_OZONE_FAILPOINTS=%s=kill@%d", e.failpoint, e.hit)}
 		s.suffer(e, s.restart) // it may not have reached the failpoint
 		return s.Start()
 	case WipeNode, WipeOM:

@@ -54,13 +54,13 @@ type client struct {
 	open     []*object   // those that may still be changed
 	long     map[int]int // length of versions that were made long enough for two parts
 	versions int
-	pace     *pace
+	limiter  *rateLimiter
 }
 
 func newClient(r *run, id int) *client {
 	return &client{
 		run: r, w: writer{r.cfg.Seed, id}, rng: rand.New(rand.NewPCG(r.cfg.Seed, uint64(1000+id))),
-		prefix: fmt.Sprintf("c%d/", id), long: map[int]int{}, pace: newPace(r.cfg.Rate / float64(r.cfg.Clients)),
+		prefix: fmt.Sprintf("c%d/", id), long: map[int]int{}, limiter: newRateLimiter(r.cfg.Rate / float64(r.cfg.Clients)),
 	}
 }
 
@@ -75,7 +75,7 @@ func (c *client) work(ctx context.Context) {
 		c.step(o)
 		enough := c.rng.IntN(retire) == 0
 		c.open = slices.DeleteFunc(c.open, func(k *object) bool { return len(k.may) > 1 || k == o && enough })
-		c.pace.wait(ctx)
+		c.limiter.wait(ctx)
 	}
 }
 

@@ -295,7 +295,7 @@ func (r *run) faults(ctx context.Context) error {
 	}
 	defer log.Close()
 	f := &faults{run: r, fleet: r.fleet, log: log, done: map[Kind]int{}, enough: cancel, plan: &schedule{
-		seed: r.cfg.Seed, kinds: r.cfg.Kinds, places: r.cfg.places(), pause: r.cfg.Pause, down: r.cfg.Down, frozen: r.cfg.Frozen,
+		seed: r.cfg.Seed, kinds: r.cfg.Kinds, failpoints: r.cfg.failpoints(), pause: r.cfg.Pause, down: r.cfg.Down, frozen: r.cfg.Frozen,
 	}}
 	for _, s := range r.fleet.servers {
 		f.plan.roles = append(f.plan.roles, s.role)
@@ -371,17 +371,17 @@ func (r *run) eventually(ctx context.Context, do func() s3raw.Response) error {
 	}
 }
 
-// pace limits the rate of a client.
-type pace struct {
+// rateLimiter limits the rate of a client.
+type rateLimiter struct {
 	every time.Duration
 	next  time.Time
 }
 
-func newPace(rate float64) *pace {
-	return &pace{every: time.Duration(float64(time.Second) / rate)}
+func newRateLimiter(rate float64) *rateLimiter {
+	return &rateLimiter{every: time.Duration(float64(time.Second) / rate)}
 }
 
-func (p *pace) wait(ctx context.Context) {
+func (p *rateLimiter) wait(ctx context.Context) {
 	now := time.Now()
 	if p.next = p.next.Add(p.every); p.next.Before(now) {
 		p.next = now

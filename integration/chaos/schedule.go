@@ -38,20 +38,20 @@ func (k Kind) lossy() bool { return k == WipeNode || k == WipeOM || k == Flip }
 
 // event is one step of a schedule.
 type event struct {
-	n       int
-	after   time.Duration // after the end of the previous step
-	kind    Kind
-	victims []int         // indexes into the fleet
-	hold    time.Duration // until it is undone
-	place   string        // the failpoint
-	hit     int           // the server dies when it reaches the failpoint for this time
-	draw    uint64        // random number for later decisions, such as the place of a flip
+	n         int
+	after     time.Duration // after the end of the previous step
+	kind      Kind
+	victims   []int         // indexes into the fleet
+	hold      time.Duration // until it is undone
+	failpoint string
+	hit       int    // the server dies when it reaches the failpoint for this time
+	draw      uint64 // random number for later decisions, such as the place of a flip
 }
 
 func (e event) String() string {
 	s := fmt.Sprintf("#%d %s of %v for %v", e.n, e.kind, e.victims, e.hold.Round(time.Millisecond))
-	if e.place != "" {
-		s += fmt.Sprintf(" at %s, hit %d", e.place, e.hit)
+	if e.failpoint != "" {
+		s += fmt.Sprintf(" at %s, hit %d", e.failpoint, e.hit)
 	}
 	return s
 }
@@ -59,13 +59,13 @@ func (e event) String() string {
 // schedule decides which faults strike which servers. The n-th step depends only on the seed and the
 // servers of the fleet.
 type schedule struct {
-	seed   uint64
-	roles  []role // of the fleet
-	kinds  []Kind
-	places []string
-	pause  time.Duration // mean time between steps
-	down   time.Duration // longest time that a server is down
-	frozen time.Duration // and that it is frozen
+	seed       uint64
+	roles      []role // of the fleet
+	kinds      []Kind
+	failpoints []string
+	pause      time.Duration // mean time between steps
+	down       time.Duration // longest time that a server is down
+	frozen     time.Duration // and that it is frozen
 }
 
 // step returns the n-th event.
@@ -87,8 +87,8 @@ func (s *schedule) step(n int) event {
 	case Stop:
 		e.victims, e.hold = s.some(rng, 1), short
 	case Failpoint:
-		e.place, e.hit = s.places[rng.IntN(len(s.places))], 1+rng.IntN(20)
-		e.victims, e.hold = s.of(rng, roleOf(e.place)), 5*time.Second
+		e.failpoint, e.hit = s.failpoints[rng.IntN(len(s.failpoints))], 1+rng.IntN(20)
+		e.victims, e.hold = s.of(rng, roleOf(e.failpoint)), 5*time.Second
 	case WipeNode, Flip:
 		e.victims, e.hold = s.of(rng, datanode), short
 	case WipeOM:
@@ -131,8 +131,8 @@ func (s *schedule) of(rng *rand.Rand, r role) []int {
 }
 
 // roleOf returns the role of the servers that have a failpoint, by the first word of its name.
-func roleOf(place string) role {
-	switch word, _, _ := strings.Cut(place, "/"); word {
+func roleOf(failpoint string) role {
+	switch word, _, _ := strings.Cut(failpoint, "/"); word {
 	case "om":
 		return om
 	case "client", "s3g":

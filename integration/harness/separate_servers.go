@@ -25,7 +25,7 @@ func (s *Store) addSeparateServers(o Options, ports []int) error {
 	if err := l.findHosts(); err != nil {
 		return err
 	}
-	l.placeOMs(s)
+	l.assignOMAddresses(s)
 	l.shared = append(l.shared, settingsOf(o.Conf)...)
 	s.Settings = l.shared
 	l.addOMs(s)
@@ -117,8 +117,8 @@ func (l *layout) process(name, program, http string, own ...string) *Process {
 	return p
 }
 
-// placeOMs chooses the addresses of the oms and configures all servers with them.
-func (l *layout) placeOMs(s *Store) {
+// assignOMAddresses chooses the addresses of the oms and configures all servers with them.
+func (l *layout) assignOMAddresses(s *Store) {
 	if l.o.OMs == 0 {
 		s.OMAddresses = []string{l.port(numbered("om", 0, 0))}
 		l.shared = append(l.shared, "ozone.om.address="+s.OMAddresses[0])

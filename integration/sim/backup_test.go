@@ -870,8 +870,8 @@ func TestRestoreWithADamagedPart(t *testing.T) {
 	})
 }
 
-// TestFullPlaceIsPruned starts a gateway while nothing can be written to the backup.
-func TestFullPlaceIsPruned(t *testing.T) {
+// TestFullRepositoryIsPruned starts a gateway while nothing can be written to the backup.
+func TestFullRepositoryIsPruned(t *testing.T) {
 	testenv.Slow(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		for range 3 {

@@ -15,7 +15,7 @@ import (
 )
 
 // The disks of the first machine are enough for three copies, but a cluster stores nothing on one machine alone.
-func TestStatusReportsThatOnlyOneMachineHasRoom(t *testing.T) {
+func TestStatusReportsThatOnlyOneMachineHasSpace(t *testing.T) {
 	withMachines(t, []int{3, 1, 1}, func(a *assembly) {
 		a.moveIn()
 		for name, d := range a.disks {

@@ -24,7 +24,7 @@ func flood(t *testing.T, q *Queue, class Class, n int64) int64 {
 	return q.Stats().Used - before
 }
 
-func TestFloodsLeaveRoomForOthers(t *testing.T) {
+func TestFloodsDoNotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(1600)
 		first, second := flood(t, q, Class{User: "a"}, 10), flood(t, q, Class{User: "b"}, 10)

@@ -221,7 +221,7 @@ func TestKeep(t *testing.T) {
 	}
 }
 
-func TestNoRoom(t *testing.T) {
+func TestNoSpace(t *testing.T) {
 	om := newFakeOM(t)
 	om.spool.usableSpace = func() (uint64, error) { return 10, nil }
 	if _, err := om.spool.Read(t.Context(), &ompb.GetBackup{}, om.index); ozerr.CodeOf(err) != ozerr.Unavailable {

@@ -205,7 +205,7 @@ func TestShortGrace(t *testing.T) {
 }
 
 // Each case has one reason to delete nothing yet, although the grace period of the blocks is over.
-func TestNothingIsDeletedInDoubt(t *testing.T) {
+func TestNothingIsDeletedWhileItMayBeNeeded(t *testing.T) {
 	later := time.Now().Add(2 * time.Hour)
 	for _, obstacle := range []string{"none", "a new leader", "a reader"} {
 		g, node, blocks := freed(t)

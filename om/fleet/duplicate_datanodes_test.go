@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-func TestCloneDoesNotTakeThePlaceOfARebootingDatanode(t *testing.T) {
+func TestCloneDoesNotReplaceARebootingDatanode(t *testing.T) {
 	now, connection := time.Now(), make(chan struct{})
 	processes := NewProcesses(time.Minute, func() time.Time { return now })
 	beat := func(address string, process uint64) error {

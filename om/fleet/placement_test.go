@@ -218,7 +218,7 @@ func TestChooseSafeDomains(t *testing.T) {
 	}
 }
 
-func TestChoosePrefersRoomButSparesNobody(t *testing.T) {
+func TestChoosePrefersFreeSpaceButSparesNobody(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 7))
 	cs := []Candidate{{ID: "full", Remaining: 1}, {ID: "half", Remaining: 50}, {ID: "empty", Remaining: 100}}
 	got := map[string]int{}

@@ -125,7 +125,7 @@ func TestChangedVersionsStay(t *testing.T) {
 }
 
 // While om has no space for deletions, rules still abort uploads, and the round says that it has to be repeated.
-func TestUploadsAreAbortedWithoutRoom(t *testing.T) {
+func TestUploadsAreAbortedWithoutSpace(t *testing.T) {
 	node, cfg := nodetest.Open(t), DefaultConfig()
 	cfg.Day = time.Nanosecond
 	service := New(cfg, zerolog.Nop(), goodClock{}, func(*ompb.Request) error { return ozerr.DiskFull }, prometheus.NewRegistry())

@@ -100,7 +100,7 @@ func TestReplicaWithABadBlockDoesNotCount(t *testing.T) {
 	c.until("three good copies", func() bool { return c.goodCopies() == 3 })
 }
 
-func TestDeletionsRaiseNoDoubt(t *testing.T) {
+func TestCopiesStayGoodAfterDeletions(t *testing.T) {
 	c := cleanReplicas(t)
 	c.listed[1] &^= 2
 	c.member(1, 0).replicas[1].blocks &^= 2

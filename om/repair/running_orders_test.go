@@ -125,7 +125,7 @@ func TestOnlyNewsShortenTheDelayAfterALoss(t *testing.T) {
 	}
 }
 
-func TestHealedBlocksAreNotMissingWhileTheirLogAwaitsRoom(t *testing.T) {
+func TestHealedBlocksAreNotMissingWhileTheirLogAwaitsSpace(t *testing.T) {
 	cfg := DefaultConfig()
 	for _, readable := range []bool{false, true} {
 		view := fleet.NewView(fleet.DefaultConfig(), time.Now)

@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-func TestOnlyAnUrgentRepairTakesTheLastRoom(t *testing.T) {
+func TestOnlyAnUrgentRepairTakesTheLastSpace(t *testing.T) {
 	t.Parallel()
 	c := encoded(t, "aaaaaa", rs22, 60)
 	c.fillTo(80)
@@ -23,7 +23,7 @@ func TestOnlyAnUrgentRepairTakesTheLastRoom(t *testing.T) {
 }
 
 // After the removal of a disk, the data need more space on the others than there is.
-func TestANarrowerSchemeLeavesRoomForUploads(t *testing.T) {
+func TestANarrowerSchemeLeavesSpaceForUploads(t *testing.T) {
 	t.Parallel()
 	for machines, schemes := range map[string][2]string{"aaaa": {rs22, "none"}, "aaaaa": {rs32, rs22}} {
 		c := encoded(t, machines, schemes[0], 40)
@@ -45,7 +45,7 @@ func TestANarrowerSchemeLeavesRoomForUploads(t *testing.T) {
 }
 
 // The old replicas or shards stay for some minutes, so converting all containers at once would fill the disks.
-func TestAConversionThatSavesSpaceLeavesRoomForUploads(t *testing.T) {
+func TestAConversionThatSavesSpaceLeavesEnoughForUploads(t *testing.T) {
 	t.Parallel()
 	for machines, schemes := range map[string][2]string{"abc": {"none", rs22}, "aaaa": {rs22, rs32}} {
 		for _, percent := range []uint64{80, 88} {
@@ -63,7 +63,7 @@ func TestAConversionThatSavesSpaceLeavesRoomForUploads(t *testing.T) {
 	}
 }
 
-func TestTheRemovalOfADiskLeavesRoomForUploads(t *testing.T) {
+func TestTheRemovalOfADiskLeavesSpaceForUploads(t *testing.T) {
 	t.Parallel()
 	for _, scheme := range []string{"none", rs22} {
 		for _, works := range []bool{true, false} {

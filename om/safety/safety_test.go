@@ -256,7 +256,7 @@ func TestMayStopSaysWhatStillFits(t *testing.T) {
 	}
 }
 
-func TestWritesAcrossMachinesNeedTwoWithRoom(t *testing.T) {
+func TestWritesAcrossMachinesNeedTwoWithSpace(t *testing.T) {
 	c := threeMachines()
 	c.Services = []Service{{Group: Group{GoodCopies([]string{"dn0", "dn3", "dn1", "dn4"}), 2, 2},
 		AcrossMachines: true, Outage: "Uploads would fail."}}

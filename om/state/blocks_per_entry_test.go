@@ -25,10 +25,10 @@ func refused(t testing.TB, resp *ompb.Response) (n int) {
 	return n
 }
 
-// TestRoom: a request that is first in its entry may move any number of blocks, and then no other
+// TestBlocksPerEntry: a request that is first in its entry may move any number of blocks, and then no other
 // may. If the first key of a request does not fit, the whole request gets UNAVAILABLE,
 // so that its client tries again.
-func TestRoom(t *testing.T) {
+func TestBlocksPerEntry(t *testing.T) {
 	m := testMachine(t)
 	m.must(commit("bkt", "k", nil))
 	tx := m.db.Update()

@@ -20,7 +20,7 @@ func TestSchemeName(t *testing.T) {
 	}
 }
 
-func TestRoom(t *testing.T) {
+func TestUsableSpace(t *testing.T) {
 	for _, c := range []struct {
 		free         []uint64
 		data, parity int

@@ -212,7 +212,7 @@ func TestAdviceWhileTheJournalIsCopied(t *testing.T) {
 	status.Follow(t, advice.Quotes{"journal-copying": "Wait"}, nextRound)
 }
 
-func TestNoRoomForAnotherCopy(t *testing.T) {
+func TestNoSpaceForAnotherCopy(t *testing.T) {
 	s := newShelf(t, 4)
 	s.disk(s.copies()[0]).Fail(os.ErrClosed)
 	s.append(1, 10)

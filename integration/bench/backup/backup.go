@@ -77,7 +77,7 @@ func (r *run) all(ctx context.Context, steady time.Duration, small, large int) (
 	return err
 }
 
-func (r *run) place(name string) string {
+func (r *run) repository(name string) string {
 	return strings.Replace(r.link.URL, "://", "://key:secret@", 1) + "/vault/" + name
 }
 
@@ -102,7 +102,7 @@ func (r *run) command(ctx context.Context, args ...string) ([]byte, *os.ProcessS
 
 // steady measures how far a continuous backup is behind, and how many requests it makes.
 func (r *run) steady(ctx context.Context, d time.Duration) error {
-	store, err := r.start(ctx, "steady", "-D", "mini.backup.to="+r.place("steady"))
+	store, err := r.start(ctx, "steady", "-D", "mini.backup.to="+r.repository("steady"))
 	if err != nil {
 		return err
 	}
@@ -111,13 +111,13 @@ func (r *run) steady(ctx context.Context, d time.Duration) error {
 	if err := meter.MakeBucket(ctx, store.Endpoint, "bench"); err != nil {
 		return err
 	}
-	before, body, pace, load := r.link.requests.Load(), make([]byte, 4<<10), rate.NewLimiter(500,
+	before, body, limiter, load := r.link.requests.Load(), make([]byte, 4<<10), rate.NewLimiter(500,
 		50), meter.NewLoad(store.Endpoint+"/bench/", 16)
 	var g errgroup.Group
 	var puts float64
 	g.Go(func() (err error) {
 		puts, err = load.Rate(ctx, d, func(ctx context.Context, n int64) error {
-			return errors.Join(pace.Wait(ctx), load.Put(ctx, fmt.Sprint(n), body))
+			return errors.Join(limiter.Wait(ctx), load.Put(ctx, fmt.Sprint(n), body))
 		})
 		return err
 	})
@@ -147,10 +147,10 @@ func (r *run) roundTrip(ctx context.Context, name string, n, size int) error {
 		return err
 	}
 	began := time.Now()
-	if _, _, err := r.command(ctx, "backup", "restore", r.place(name), r.folders(name)); err != nil {
+	if _, _, err := r.command(ctx, "backup", "restore", r.repository(name), r.folders(name)); err != nil {
 		return err
 	}
-	store, err := r.start(ctx, name, "-D", "mini.backup.from="+r.place(name))
+	store, err := r.start(ctx, name, "-D", "mini.backup.from="+r.repository(name))
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (r *run) backUp(ctx context.Context, name string, n, size int) error {
 		return err
 	}
 	began, before := time.Now(), processorTime(store)
-	_, used, err := r.command(ctx, "backup", "run", "--new", r.place(name))
+	_, used, err := r.command(ctx, "backup", "run", "--new", r.repository(name))
 	if err != nil {
 		return err
 	}

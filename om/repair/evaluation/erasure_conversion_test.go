@@ -31,7 +31,7 @@ func orders(c Container, kind Kind) bool {
 	return slices.ContainsFunc(Evaluate(c).Actions, func(a Action) bool { return a.Kind == kind })
 }
 
-func TestOneDoubtfulShardKeepsTheReplicas(t *testing.T) {
+func TestOneUnconfirmedShardKeepsTheReplicas(t *testing.T) {
 	scheme := ompb.Scheme{Data: 2, Parity: 2}
 	for _, flaw := range []string{"", "uncompared", "stale", "dead", "unhealthy", "open"} {
 		shards := shardsOf(t, scheme)

@@ -18,7 +18,7 @@ import (
 
 // A flood of large documents waits for memory, also if they are read before their signature is known. Small requests
 // are served meanwhile, and in the end every document gets its answer.
-func TestLargeDocumentsWaitAndLeaveRoomForSmallRequests(t *testing.T) {
+func TestLargeDocumentsWaitAndLeaveMemoryForSmallRequests(t *testing.T) {
 	const flood, size = 20, 200_000
 	for _, head := range []string{"POST /bucket?delete HTTP/1.1\r\nContent-MD5: 1B2M2Y8AsgTpgAmY7PhCfg==",
 		"POST / HTTP/1.1\r\nContent-Type: application/x-www-form-urlencoded"} {

@@ -94,7 +94,7 @@ func TestDamagedPartIsNotImported(t *testing.T) {
 }
 
 // A client writes just before the import replaces an earlier copy, or completes an upload.
-func TestLastMomentWritesAreKept(t *testing.T) {
+func TestRacingWritesAreKept(t *testing.T) {
 	s := newStores(t)
 	s.makeBucket("bkt", false)
 	put(t, s.from, "bkt", "replaced", "old", minio.PutObjectOptions{})

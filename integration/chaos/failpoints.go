@@ -2,8 +2,8 @@ package chaos
 
 import "slices"
 
-// place is a failpoint.
-type place struct {
+// failpoint is a point in the code at which a server can be made to die.
+type failpoint struct {
 	name string
 	does string // what is left undone when the process dies there
 	// upkeep means that datanodes reach the failpoint when they maintain closed containers. This
@@ -13,8 +13,8 @@ type place struct {
 	encoding bool
 }
 
-// places has all failpoints of the source code.
-var places = []place{
+// failpoints lists all failpoints of the source code.
+var failpoints = []failpoint{
 	{name: "client/after-alloc", does: "a block is leased, nothing is written"},
 	{name: "client/mid-body", does: "some chunks of a body are written"},
 	{name: "client/before-commit", does: "all bytes are durable, om does not know"},
@@ -54,19 +54,19 @@ var places = []place{
 	{name: "dn/after-swap", does: "the new log is in its place", upkeep: true},
 	{name: "dn/scrub-mid", does: "part of a container is verified", upkeep: true},
 	{name: "dn/reconcile-mid", does: "a replica is being made like the others", upkeep: true},
-	{name: rebuildPlace, does: "some pieces of a shard are computed", encoding: true},
+	{name: rebuildFailpoint, does: "some pieces of a shard are computed", encoding: true},
 	{name: "om/before-switch", does: "all shards are there, the log does not say so", encoding: true},
 	{name: "om/after-switch", does: "the log has the shards, the old replicas or shards are still there", encoding: true},
 	{name: "om/before-delete-replica", does: "a replica or shard that is not needed is about to be deleted", encoding: true},
 }
 
-// rebuildPlace is reached only if a shard is lost, or a container converted.
-const rebuildPlace = "dn/piece-mid"
+// rebuildFailpoint is reached only if a shard is lost, or a container converted.
+const rebuildFailpoint = "dn/piece-mid"
 
-// places returns the names of the failpoints for a schedule. With erasure coding, its own ones are half of them.
-func (c *Config) places() (names []string) {
+// failpoints returns the names of the failpoints for a schedule. With erasure coding, its own ones are half of them.
+func (c *Config) failpoints() (names []string) {
 	var own []string
-	for _, p := range places {
+	for _, p := range failpoints {
 		if p.encoding {
 			own = append(own, p.name)
 		} else {
@@ -79,10 +79,10 @@ func (c *Config) places() (names []string) {
 	return append(names, slices.Repeat(own, len(names)/len(own))...)
 }
 
-// Places returns the names of all failpoints.
-func Places() []string {
-	names := make([]string, len(places))
-	for i, p := range places {
+// Failpoints returns the names of all failpoints.
+func Failpoints() []string {
+	names := make([]string, len(failpoints))
+	for i, p := range failpoints {
 		names[i] = p.name
 	}
 	return names

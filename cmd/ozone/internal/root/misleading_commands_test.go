@@ -9,7 +9,7 @@ import (
 )
 
 // Each refused command once succeeded, and did less or more than it seemed to.
-func TestDoubtfulCommandsAreRefused(t *testing.T) {
+func TestMisleadingCommandsAreRefused(t *testing.T) {
 	c := standalone.ClientOf(ozonetest.Start(t))
 	nodes, err := c.ListNodes(t.Context())
 	if err != nil {
