@@ -196,7 +196,7 @@ func resolveCopies(ops []Op, keys map[string][]Op) []Op {
 	return out
 }
 
-// replacedBefore reports whether the content that s has written or read was certainly replaced before the moment.
+// replacedBefore reports whether the content that s has written or read was certainly replaced before pointInTime.
 func replacedBefore(ops []Op, s Op, pointInTime int64) bool {
 	return anyOp(ops, func(w Op) bool {
 		return (w.Kind == Put || w.Kind == Delete) && w.Outcome == Done && w.Call > s.Return && w.Return < pointInTime

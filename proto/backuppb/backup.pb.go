@@ -92,7 +92,7 @@ func (x *Key) GetReplaces() [][]byte {
 	return nil
 }
 
-// Point is a moment of the store. The first one of a chain is its base. A file of progress has only packs.
+// Point is the store at one time. The first one of a chain is its base. A file of progress has only packs.
 type Point struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Cluster string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`

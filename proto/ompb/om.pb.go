@@ -12978,7 +12978,7 @@ func (x *NodeList) GetNodes() []*NodeInfo {
 // GetStatus returns the problems of the cluster.
 type GetStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// If this is set, the response has only the room, for a bucket with this redundancy.
+	// If this is set, the response has only the usable space, for a bucket with this redundancy.
 	RoomFor *ReplicationConfig `protobuf:"bytes,1,opt,name=room_for,json=roomFor,proto3" json:"room_for,omitempty"`
 	// If this is set, all servers test their disks as for CheckStop, and the response is empty.
 	TestDisks     bool `protobuf:"varint,2,opt,name=test_disks,json=testDisks,proto3" json:"test_disks,omitempty"`
@@ -13913,7 +13913,7 @@ type GroupInfo struct {
 	TimeNs            int64                  `protobuf:"varint,100,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`                                    // its clock
 	ClockWrong        bool                   `protobuf:"varint,101,opt,name=clock_wrong,json=clockWrong,proto3" json:"clock_wrong,omitempty"`                        // most other clocks disagree with it: this om should not lead
 	Clock             string                 `protobuf:"bytes,102,opt,name=clock,proto3" json:"clock,omitempty"`                                                     // "" if its clock is good; else what is wrong, in words
-	Disk              string                 `protobuf:"bytes,103,opt,name=disk,proto3" json:"disk,omitempty"`                                                       // "" if its disk has room; else what is wrong, in words
+	Disk              string                 `protobuf:"bytes,103,opt,name=disk,proto3" json:"disk,omitempty"`                                                       // "" if its disk has space; else what is wrong, in words
 	Replaced          []string               `protobuf:"bytes,104,rep,name=replaced,proto3" json:"replaced,omitempty"`                                               // directories with states that it could not use, each with the reason
 	// Highest log index that a leader has acknowledged, according to recent heartbeats of datanodes;
 	// 0: there were none.
@@ -18383,7 +18383,7 @@ type UndoPlan struct {
 	Next          []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                         // empty on the last page
 	Incomplete    bool                   `protobuf:"varint,340,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                          // versions of that state may have been dropped
 	Warnings      []*UndoWarning         `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`                                 // about the keys of this page
-	LostVersions  bool                   `protobuf:"varint,4,opt,name=lost_versions,json=lostVersions,proto3" json:"lost_versions,omitempty"`    // noncurrent versions of that moment may have been dropped
+	LostVersions  bool                   `protobuf:"varint,4,opt,name=lost_versions,json=lostVersions,proto3" json:"lost_versions,omitempty"`    // noncurrent versions of that point in time may have been dropped
 	LostDeletions bool                   `protobuf:"varint,5,opt,name=lost_deletions,json=lostDeletions,proto3" json:"lost_deletions,omitempty"` // an exact undo cannot send all deletions that the targets of replication have missed
 	AtIndex       uint64                 `protobuf:"varint,810,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`                 // the raft indexes of PlanUndo.at and PlanUndo.until
 	UntilIndex    uint64                 `protobuf:"varint,811,opt,name=until_index,json=untilIndex,proto3" json:"until_index,omitempty"`
@@ -20386,7 +20386,7 @@ func (x *ExpireHistory) GetKeepUndone() bool {
 	return false
 }
 
-// ExpireMoments drops a page of the moments before a time, which At then can no longer name.
+// ExpireMoments drops a page of the points in time before a time, which At then can no longer name.
 type ExpireMoments struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	BeforeNs       int64                  `protobuf:"varint,1,opt,name=before_ns,json=beforeNs,proto3" json:"before_ns,omitempty"`
@@ -20700,7 +20700,7 @@ func (x *SettingChange) GetIam() *IAMChange {
 	return nil
 }
 
-// UndoSettings gives the settings of a bucket the values of a moment. The fields are as in PlanUndo. Only an exact undo
+// UndoSettings gives the settings of a bucket their earlier values. The fields are as in PlanUndo. Only an exact undo
 // turns off versioning and object lock.
 type UndoSettings struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -20813,13 +20813,13 @@ func (x *UndoSettings) GetChangeIndex() uint64 {
 
 type SettingsUndo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Steps         []*SettingsUndo_Step   `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`                                 // for the settings that differ from those of the moment
+	Steps         []*SettingsUndo_Step   `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`                                 // for the settings that differ from those of the point in time
 	Users         []*SettingsUndo_User   `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`                                 // only without UndoSettings.at; at most 100
 	Differing     []string               `protobuf:"bytes,3,rep,name=differing,proto3" json:"differing,omitempty"`                         // only with UndoSettings.deleted_id
 	CreatedBy     string                 `protobuf:"bytes,4,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`        // likewise; as in BucketInfo
 	BeforeIndex   uint64                 `protobuf:"varint,5,opt,name=before_index,json=beforeIndex,proto3" json:"before_index,omitempty"` // the steps were carried out between these raft indexes
 	AfterIndex    uint64                 `protobuf:"varint,6,opt,name=after_index,json=afterIndex,proto3" json:"after_index,omitempty"`
-	KnownFromNs   int64                  `protobuf:"varint,7,opt,name=known_from_ns,json=knownFromNs,proto3" json:"known_from_ns,omitempty"` // set if the history of settings does not reach back to the moment
+	KnownFromNs   int64                  `protobuf:"varint,7,opt,name=known_from_ns,json=knownFromNs,proto3" json:"known_from_ns,omitempty"` // set if the history of settings does not reach back to the point in time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22042,8 +22042,8 @@ func (x *CopyFork) GetLimit() uint32 {
 type ClusterHistory struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	DefaultWindowNs int64                  `protobuf:"varint,1,opt,name=default_window_ns,json=defaultWindowNs,proto3" json:"default_window_ns,omitempty"`
-	OldestNs        int64                  `protobuf:"varint,3,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"` // there are no moments before this time
-	// The last moment: a second with changes, and the raft index of the first of them.
+	OldestNs        int64                  `protobuf:"varint,3,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"` // there are no points in time before this one
+	// The last point in time: a second with changes, and the raft index of the first of them.
 	LastSecond    int64  `protobuf:"varint,4,opt,name=last_second,json=lastSecond,proto3" json:"last_second,omitempty"`
 	LastIndex     uint64 `protobuf:"varint,5,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
