@@ -294,7 +294,7 @@ func countsAsGrowth(tx *table.Txn, req *ompb.Request, isCritical bool) bool {
 		return growsTables && !changesOnlyRights
 	}
 
-	// The disk is critically full. Every change counts now, even a change of access rights that adds no rows.
+	// The disk is critically full. Nearly every change counts now, even a change of access rights that adds no rows.
 	if growsTables || changesOnlyRights {
 		return true
 	}

@@ -60,7 +60,7 @@ func TestCompatibilityPage(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(compatibilityPage); err != nil {
-		t.Error(err)
+		t.Errorf("%v: run go test ./s3g -run TestCompatibilityPage -update", err)
 	} else if !bytes.Equal(got, page.Bytes()) {
 		t.Error("docs/reference/s3-compatibility.md is out of date: run go test ./s3g -run TestCompatibilityPage -update")
 	}

@@ -348,7 +348,7 @@ func (g *gateway) finish(o *request.Outcome) {
 		if p != http.ErrAbortHandler { //nolint:errorlint // the value net/http compares
 			g.log.Error().Str("request_id", r.ID).Str("op", r.Operation()).Interface("panic", p).
 				Bytes("stack", debug.Stack()).Msg("panic in a request handler")
-			g.sendError(w, r, s3err.InternalError) // if the response has begun, this only records the failure
+			g.sendError(w, r, s3err.InternalError) // sends nothing if the response has begun
 		}
 	}
 	o.Took = time.Since(r.Start)

@@ -251,8 +251,7 @@ func TestCheckFindsADamagedManifest(t *testing.T) {
 		r := runCheck(t, c, client.CheckOptions{ReadData: readData})
 		if r.Passed {
 			t.Errorf("the check has passed, want it to fail: %v", r)
-		}
-		if r.Findings[0].Kind != check.KindDamagedFile {
+		} else if r.Findings[0].Kind != check.KindDamagedFile {
 			t.Errorf("first finding = %v, want %v", r.Findings[0].Kind, check.KindDamagedFile)
 		}
 	}

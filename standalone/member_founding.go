@@ -107,8 +107,8 @@ func (m *clusterMember) configureSeedOnDisks(seed *Cluster, allFolders []string)
 	seed.layout = store
 
 	// Before the store starts, narrow DataDirs to the folders on the real command line. The other disks came from
-	// "ozone admin disk add", and the store remembers their paths. If it saw such a path in DataDirs, it would forget
-	// the path, and rely on every future command line to name it.
+	// "ozone admin disk add", and the store opens them by itself. If it saw such a disk in DataDirs, it would stop
+	// doing so, and rely on every future command line to name the disk.
 	isAddedDisk := func(dir string) bool { return !slices.Contains(m.folders(), dir) }
 	seed.opts.DataDirs = slices.DeleteFunc(slices.Clone(seed.opts.DataDirs), isAddedDisk)
 	return store, nil

@@ -212,7 +212,7 @@ func (p *memberOM) fallbackDisk(ctx context.Context, currentDisk *disks.Disk, om
 	if newest == nil || newest == currentDisk {
 		return nil
 	}
-	// A leader would have brought the om up to date within joinWait. After that time, assume that there is no leader.
+	// Give the om some time to join the raft group. Once it has joined, currentDisk counts as the newest.
 	if mayStillCatchUp := time.Since(omStartedAt) <= joinWait; mayStillCatchUp {
 		return nil
 	}

@@ -51,7 +51,7 @@ func (p *journalOM) chooseLocation(ctx context.Context, previous tablesLocation,
 
 	// Delete what failed rebuilds have left behind. The last complete tables are kept.
 	p.dropOldTables(previous)
-	userFolder := p.userChosenFolder(ctx, failures) // nil if there is none, or om has failed too often to try it again
+	userFolder := p.userChosenFolder(ctx, failures) // nil if it is unset or unusable, or om has failed too often
 	return p.chooseLocationForRebuild(userFolder, previous)
 }
 

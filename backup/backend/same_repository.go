@@ -48,7 +48,7 @@ func (be *Backend) Forget(files Files) {
 // then been emptied, rolled back or replaced.
 //
 // Each call checks one batch of files, and queues the newest files for the next call. So in the sequence "write A,
-// check, write B, check", the second check looks for A.
+// check, write B, check", the second check looks for A. If nothing new was written, the batch stays the same.
 func (be *Backend) CheckEarlierWrites(ctx context.Context) error {
 	err := be.Probe(ctx) // looks for the files of the current batch
 	// An emptied bucket needs its key files back, so that the backup can start over. An empty folder is left alone,

@@ -53,7 +53,7 @@ const (
 // logsOf returns the ids of the logs that this datanode has for a container: its replica and any shards.
 // includeUnfinished adds the logs that a repair is still creating.
 func (s *Set) logsOf(container uint64, includeUnfinished bool) (ids []LogID) {
-	// Logs can be looked up only by container and shard. So try every shard number that this datanode has ever seen.
+	// Logs can be looked up only by container and shard. So try every shard number seen since the start.
 	for shard := range s.shards.Range {
 		id := LogID{container, shard.(dnpb.Shard)}
 		if c, _ := s.search(id, includeUnfinished); c != nil {

@@ -149,7 +149,7 @@ func (c *Client) StatObject(ctx context.Context, ref KeyRef, expectedOwner strin
 		Key:           ref.Key,
 		ExpectedOwner: expectedOwner,
 		Brief:         true, // leaves parts and blocks out of the response
-		Paged:         true, // spares om from even loading long lists of them
+		Paged:         true, // keeps om from loading long lists where Brief alone does not, as in a new fork
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
 	o := objectFrom(resp.GetKey())

@@ -308,7 +308,7 @@ func (c *Client) blame(ctx context.Context, id *commonpb.BlockID, failure replic
 	switch ozerr.CodeOf(failure.err) {
 	case ozerr.ContainerClosed, ozerr.BlockTokenRefused:
 		// Neither is a fault. Containers close routinely, and a token can look expired to a datanode whose clock
-		// differs from ours.
+		// differs from om's.
 		return
 	case ozerr.BlockConflict, ozerr.BlockNotFound, ozerr.ContainerNotFound, ozerr.InvalidRequest, ozerr.InvalidArgument:
 		// The datanode has answered, but the write does not fit what it has of the block: the replica has lost its

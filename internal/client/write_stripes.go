@@ -74,8 +74,8 @@ func (w *writer) appendUnitSums(sums []uint32, n int) []uint32 {
 // holds the encoded bytes that shard i must append. A request only describes its cell; the bytes are sent alongside.
 // cellRequests also advances block.shardCRCs, the running checksum of each shard.
 func (w *writer) cellRequests(block *openBlock, cells [][]byte, dataLength int, commit bool) []*dnpb.WriteRequest {
-	// The caller keeps the old slice of checksums, to put it back if the write fails. So replace the slice rather than
-	// change its elements.
+	// block is a shallow copy, whose original must keep its checksums if the write fails. So replace the slice rather
+	// than change its elements.
 	shardCRCs := make([]uint32, len(cells))
 	copy(shardCRCs, block.shardCRCs)
 

@@ -107,7 +107,8 @@ func (c *closer) stillOpen(container *closingContainer) []string {
 	if c.hasLivingHolder(container.info.Id) {
 		return nil
 	}
-	// Not a single replica is known to be closed, so the container's final contents are unknown.
+	// No replica is known to be closed. The container stays CLOSING until a datanode returns or is removed, or until a
+	// repair fetches the container from the backup.
 	return openOnDead
 }
 

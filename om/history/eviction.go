@@ -78,7 +78,8 @@ func (s *Service) evictionProgressOf(b bucket) *evictionProgress {
 }
 
 // evictUnprotected works towards the goal by evicting those past versions of a bucket that an undo is least likely to
-// need. It tries three kinds of versions, the least valuable first.
+// need. It tries three kinds of versions, the least valuable first. None of them is needed to return the bucket to its
+// state of a day ago.
 //
 // stop tells the caller to evict no more in this round, because the goal is met or a whole page of work is done. If
 // stop is false, the bucket has no such versions left.

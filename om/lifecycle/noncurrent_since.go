@@ -14,7 +14,7 @@ type listedVersion struct {
 	newer           int       // noncurrent versions of the key that are newer, markers not counted
 }
 
-// versionRun turns a listing of versions, the newest of a key first, into found versions. It
+// versionRun turns a listing of versions, the newest of a key first, into listedVersion values. It
 // keeps the last version until the next one shows whether it was the only one of its key.
 type versionRun struct{ heldBack *listedVersion }
 

@@ -89,8 +89,8 @@ func (r *running) recordPossibleGaps(task *task, failure *dnpb.OrderFailure) {
 		r.partial[task.target()] = true
 	}
 
-	// The repair of a shard looks for a source only if the shard lacks its own piece of a block. So "no source" shows
-	// that the shard still has a gap, even if it was once verified as complete.
+	// The repair of a shard needs a source only if the shard's own piece of a block is absent or damaged. So
+	// "no source" shows that the shard still has a gap, even if it was once verified as complete.
 	isShard := task.Encoding != nil
 	if isShard && foundNoSource(failure) {
 		delete(r.verified, task.target())

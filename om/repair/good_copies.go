@@ -78,8 +78,8 @@ func (s *survey) newCopyCounter(fresh map[string]bool, leastAcks int) *copyCount
 
 	counter.badBlocks = s.running.badBlocks()
 
-	// Each round of the repair loop moves the failed writes from s.damage into its result, lastAssessment. Read the
-	// source before the destination, so that a write that moves in between is still seen.
+	// s.damage forgets a failed write only after a newer assessment has been published. Read the assessment second, so
+	// that it covers every failed write that s.damage no longer has.
 	counter.failedWrites = s.damage.failedWrites()
 	counter.lastRound = s.lastAssessment.Load()
 	return counter

@@ -47,7 +47,7 @@ func (m *Manager) whyAssessmentIsOutdated(assessed *assessment, lossesReportedAt
 	if silent := m.findSilentHolder(assessed, lossesReportedAt); silent != nil {
 		return fmt.Sprintf("datanode %s (%s) has to report, or its data have to be rebuilt", silent.Host, silent.Id)
 	}
-	hadAllReports := assessed.LeaderReady // a leader is ready once all datanodes have reported to it
+	hadAllReports := assessed.LeaderReady // a leader is ready once all living datanodes have reported to it
 	if !hadAllReports || !assessed.assessedAt.After(lossesReportedAt) {
 		return "the metadata server has not assessed the containers since this datanode started"
 	}

@@ -253,7 +253,7 @@ func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 	clusterThen := lastRound.basis
 	clusterNow := m.surveyNow()
 
-	hadAllReports := lastRound.LeaderReady // a leader is ready once all datanodes have reported to it
+	hadAllReports := lastRound.LeaderReady // a leader is ready once all living datanodes have reported to it
 	if hadAllReports && clusterNow.sameGoals(clusterThen) {
 		return m.Status(), nil
 	}

@@ -91,7 +91,7 @@ func (s *survey) startBalancerIfDue() {
 		return
 	}
 
-	// With the default options (nil), the start fails only if the balancer is running already. That balancer may be
+	// Unless the configured threshold is invalid, the error means that the balancer is running already. It may be
 	// pausing between two iterations, so wake it if the matter is urgent.
 	cannotWait := anyNearlyFull || capacityChanged
 	if balancer := s.balancing(); balancer != nil && cannotWait {

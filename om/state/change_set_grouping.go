@@ -72,8 +72,8 @@ func endIdleSeries(list *ompb.ChangeSetList, nowNs int64) {
 }
 
 // trackBurst is called with each deletion or overwrite in one user's series of changes, and looks for bursts. A burst
-// begins when the user makes burstThreshold such changes within a second. It ends once the user has not been that fast
-// for burstPause.
+// begins when the user makes burstThreshold deletions, or as many overwrites, within a second. It ends once the user
+// has not been that fast for burstPause.
 func trackBurst(list *ompb.ChangeSetList, series *ompb.Series, change *ompb.ChangeSet) {
 	burstIsOngoing := series.Burst != nil && change.FirstNs-series.Burst.LastNs <= int64(burstPause)
 	if !burstIsOngoing {

@@ -125,7 +125,7 @@ func ChangeSets(list *ompb.ChangeSetList) []*ompb.ChangeSet {
 
 // losesObject reports whether a removal should be shown to users as a lost object, which they may want to restore.
 func (r removal) losesObject(tx *table.Txn) bool {
-	if r.isMarkerOrUndoneByAdmin() { // a marker has no content, and an undo is a repair rather than a loss
+	if r.isMarkerOrUndoneByAdmin() { // a marker has no content, and an administrator's undo is a repair
 		return false
 	}
 	if r.Retagged { // the object is still there, with other tags

@@ -20,7 +20,7 @@ func (c *call) deleteKeys(bucket *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Re
 
 	out := &ompb.DeleteResults{}
 	for i, target := range r.Keys {
-		c.beginNextItem() // apply the limit to each deletion separately
+		c.beginNextItem() // only the entry's first deletion may exceed the limit, not the whole batch
 		result := &ompb.DeleteResult{}
 		err := c.deleteKeyOrVersion(bucket, target, r.Lifecycle, result)
 		limitIsReached := errors.Is(err, ozerr.Unavailable)

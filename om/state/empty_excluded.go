@@ -68,7 +68,7 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 // transaction may change only a limited number of block references, beyond which s.remove returns Unavailable.
 func (s *sweep) removeRows(c *call, rows [][]byte) error {
 	for i, row := range rows {
-		c.beginNextItem() // apply the limit to each row separately
+		c.beginNextItem() // only the first row with blocks may exceed the limit, not the whole page
 		if err := s.remove(c, s.bucket, row); err != nil {
 			s.from = row // to be tried again
 			transactionIsFull := errors.Is(err, ozerr.Unavailable)

@@ -203,7 +203,8 @@ func (c *call) copyPage(bucket *ompb.BucketInfo, limit int) (wasLastPage bool) {
 			return true
 		}
 
-		// A raft entry may change only MaxBlockUpdates block references. Have that checked for each key separately.
+		// A raft entry may change only MaxBlockUpdates block references. Its first item may exceed that limit, so the
+		// page must not count as one item.
 		c.beginNextItem()
 
 		// Skip a key that did not exist at the time of the fork, or that was copied early because a client changed it.

@@ -58,7 +58,7 @@ func (c *call) searchBucketItself(bucket *ompb.BucketInfo, suspects ompb.Suspect
 	page.DeletedSnapshots = c.snapshotsDeletedBy(bucket, suspects)
 
 	// The client warns if the attacker has been active in a bucket that strangers can read, no matter who made the
-	// bucket public. Give it both facts. HasWrites stands for any activity, not only for writing objects.
+	// bucket public. Give it both facts. Creating the bucket and changing a setting count as writes too.
 	page.HasWrites = createdBySuspect || anySettingChanged
 	page.HasPublicAcl = undoplan.IsPublicACL(bucket.Acl)
 	return page

@@ -272,7 +272,7 @@ func (c *call) noteLossForUndo(history *ompb.BucketHistory, deletion removal, ve
 	if version.Author() != deletion.User {
 		noteLossOfOthersData(history, deletion)
 	}
-	// An undo in a versioned bucket needs the history's copy only if the bucket has kept no noncurrent version.
+	// An undo in a versioned bucket needs the history's copy only if the version did not stay as a noncurrent one.
 	if deletion.Erased {
 		history.ThinnedErased = max(history.ThinnedErased, deletionIndex)
 	}

@@ -285,7 +285,7 @@ func (c *call) resendRemoval(bucket *ompb.BucketInfo, past pastVersion) {
 	}
 
 	// Some targets mirror only the newest version of each key, and are told of no other removals. Assume that this
-	// version was the newest, so that no target is left out. A wrong guess is harmless: the sender only brings such a
+	// version was the newest, so that no target is left out. If it was not, the sender just brings such a
 	// target up to date with the key's present state.
 	const wasNewest = true
 	for _, target := range c.replicatedTo(bucket) {

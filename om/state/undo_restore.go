@@ -178,7 +178,7 @@ func (c *call) editsToMakeCurrent(bucket *ompb.BucketInfo, original *ompb.KeyInf
 	// The key should not show data that was appended later. The original keeps that data, so that nothing is lost.
 	content := truncateToRestorePoint(proto.CloneOf(original), step)
 	// A replication target may still have versions that were deleted here. A new version must be dated after the newest
-	// of them to become current there. The time is 0 if there are none.
+	// of them to become current there. The time is 0 if no target keeps deleted versions, or the key has no history.
 	staleAtTargetNs := c.newestLeftAtTargets(bucket, original.Key)
 
 	// A version from another, deleted bucket has no old position in this bucket.

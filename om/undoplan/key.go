@@ -77,7 +77,8 @@ type Record struct {
 }
 
 // isNoncurrentDeletion reports whether the record is about the deletion of a version that was not current. The history
-// marks such a record by setting CurrentSince to the raft index of the deletion.
+// marks such a record by setting CurrentSince to the raft index of the deletion. The result is also true if a single
+// raft entry has made the version current, or retagged it, and then removed it.
 func (r Record) isNoncurrentDeletion() bool { return r.Version.CurrentSince >= r.RemovedAt.Index }
 
 // recordAt reads the history's record of the version that was removed at a position in the raft log.

@@ -56,8 +56,8 @@ func (p *planner) warnOfExpiration() {
 //
 // step is nil if the key keeps its current version. Otherwise it either restores step.Version, or deletes it.
 func (p *planner) warnOfChangedTagsOrACL(step *ompb.UndoStep) {
-	// The versions that stay in the bucket have been checked already, with the result in p.stored.keepsRelabelled. That
-	// leaves the version of the step.
+	// Every undo checks the version of the step. Only an exact undo has also checked the versions that stay in the
+	// bucket, with the result in p.stored.keepsRelabelled.
 	stepHasRelabelled := step != nil && p.isRelabelled(step.Version)
 	if stepHasRelabelled || p.stored.keepsRelabelled {
 		p.warn(undowarning.Relabelled)

@@ -35,7 +35,7 @@ func TestDocumentsOfRecoveredStore(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		} else if got != string(document.Content) {
-			t.Errorf("got %v, want %v", got, document.Content)
+			t.Errorf("got %q, want %q", got, document.Content)
 		}
 	}
 }

@@ -75,7 +75,7 @@ type Demand struct {
 
 // Admit waits until the memory that a request demands is available, and reserves it in place of any earlier
 // reservation. w holds the reservation, and shrinks it to the size of the response once that begins. Admit
-// returns SlowDown if too many requests are waiting.
+// returns SlowDown if the request's queue has not moved for too long (see fairqueue.Patience).
 func (a *Admission) Admit(ctx context.Context, w *Writer, demand Demand) (err error) {
 	w.ReleaseMemory()
 	// Each class has its own queue. So a user's quick, small requests do not wait behind those that hold memory for

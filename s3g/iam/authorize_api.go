@@ -62,8 +62,8 @@ func (c *call) question(action, resource string) *authz.Question {
 	}
 }
 
-// ownKeys reports whether the caller is a user who acts on its own record or credentials, which needs no
-// policy.
+// ownKeys reports whether the caller is a user who acts on its own record or credentials. A user who was created
+// outside IAM needs no policy for that.
 func (c *call) ownKeys(action string) bool {
 	// The test below takes a missing UserName to mean the caller. That convention holds only in the IAM API, not in
 	// MinIO's admin API, and only for actions such as GetUser and CreateAccessKey.

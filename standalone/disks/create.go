@@ -243,8 +243,8 @@ func (s *Set) importSnapshot(ctx context.Context, journalDisks []*Disk, omDir st
 	for _, disk := range journalDisks {
 		s.journal.upToDate[disk] = true
 	}
-	// The ordinary Journal relies on the disks' labels to say which disks hold it. There are no labels yet, so use a
-	// writer that does without them.
+	// The ordinary Journal writes only once the disks' labels say which disks hold it. No label records this new
+	// journal yet, so use a writer that skips that step.
 	baseWriter := initialBaseWriter{s.Journal(ctx)}
 	if err := raftnode.MoveToJournal(ctx, omDir, baseWriter); err != nil {
 		return err

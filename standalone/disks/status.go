@@ -195,7 +195,7 @@ func describeUnrecognised(folder *Disk) error {
 	if hasDatanode := folder.node != ""; !hasDatanode {
 		return cmp.Or(folder.checkEmpty(), errors.New("the folder is empty")) // checkEmpty names any foreign file
 	}
-	// A datanode that has joined a cluster may hold objects, so warn against erasing it. This is either the expected
+	// A datanode that has joined a cluster may hold objects, so warn against erasing it. This may be the expected
 	// disk with a damaged label, or its predecessor, plugged in again.
 	if folder.cluster != "" {
 		return errors.New("the folder has an earlier disk, or its label is damaged; keep it, its data may be needed")

@@ -40,7 +40,7 @@ func CheckKeepsHistory(bucketPath string, newLimits, oldLimits, existing Counts)
 }
 
 // keepsFewer reports whether changing a schedule's limit for one kind of snapshots weakens the protection: the schedule
-// stops taking such snapshots, or will delete some that exist. existing is their present number. A limit of 0 turns the
+// stops taking such snapshots, or will delete them sooner. existing is their present number. A limit of 0 turns the
 // schedule off, so that it neither takes nor deletes any.
 func keepsFewer(newLimit, oldLimit, existing uint32) bool {
 	switch {

@@ -273,8 +273,7 @@ func (q *Question) needsConsent() bool {
 
 	if q.Object.New {
 		// An owner whose bucket ACL lets everyone write has invited anonymous uploads, as from the forms of web pages.
-		// That counts as consent for those uploads only. A named user would own the new object, and still needs
-		// consent.
+		// That counts as consent for those uploads only. A named user still needs consent.
 		isInvitedAnonymous := q.Caller == "" && q.Bucket.everyoneMayWrite()
 		return !isInvitedAnonymous
 	}

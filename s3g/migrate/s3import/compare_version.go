@@ -47,9 +47,9 @@ type versionDiff struct {
 	writtenByClient bool           // the version comes from a client, and not from an import or a replication
 }
 
-// diffVersions finds out how a version at the source differs from its counterpart at the destination. It also
-// tells whether a client wrote the counterpart, because an import replaces only its own copies. Both arguments
-// come from listings, so their metadata has to be read first.
+// diffVersions finds out how a version at the source differs from its counterpart at the destination. It also tells
+// whether a client wrote the counterpart, because an import replaces a client's version only if that version is older
+// than the original. Both arguments come from listings, so their metadata has to be read first.
 func (o *objectImport) diffVersions(ctx context.Context, original, counterpart version) (versionDiff, error) {
 	sameContent := original.SameContent(counterpart)
 

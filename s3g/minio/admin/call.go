@@ -28,7 +28,7 @@ type call struct {
 	requestNeeds []need     // added by parse
 }
 
-// task executes an operation and returns the document of the response, a file, a download or a stream.
+// task executes an operation and returns the document of the response, a zipFile, a download or a traceStream.
 type task func() (any, error)
 
 // zipFile is a response that is a zip file.

@@ -178,8 +178,8 @@ func (r *revocation) disable(ctx context.Context) error {
 		waitedSinceLastChange = ticks.Sleep(ctx, gatewayWait) // false if ctx has cut the wait short
 	}
 
-	// Every pass has been used up. Either the thief is still active, or the server has refused to disable a role, which
-	// each pass then found again.
+	// Every pass has been used up. Either the thief is still active, or the server has refused to disable a role, so
+	// that each pass had to end the sessions of roles again.
 	if len(r.refused) > 0 {
 		return nil // the caller turns r.refused into the error for this case
 	}

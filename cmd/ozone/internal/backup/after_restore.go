@@ -45,8 +45,8 @@ func wait(ctx context.Context, s *cli.Session, c *client.Client) error {
 // newResumeCommand returns "ozone backup resume", which lets a restored store take over from the original store and
 // copy the remaining objects from the backup ("fill its disks").
 //
-// The two stores must never both be active. A running original adds restore points at a regular interval, so two
-// intervals without a new restore point are taken as evidence that it has stopped.
+// The two stores must never both be active. A running original adds restore points at a regular interval, or heartbeat
+// files while its backups are slow or fail. Two intervals with neither are taken as evidence that it has stopped.
 func newResumeCommand(s *cli.Session) *cobra.Command {
 	var overwrite, force bool
 	cmd := &cobra.Command{

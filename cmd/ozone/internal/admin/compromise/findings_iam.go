@@ -16,8 +16,8 @@ import (
 // RemainingSignIns lists the ways in which the thief of a credential may still sign in after the plan has been carried
 // out. The operator must close these by hand.
 //
-// wasUsed says that the credential has made changes. lockoutConfirmed is the flag --locked-out, with which the operator
-// vouches for whatever the store cannot verify.
+// wasUsed says that the revocation has found something to disable or to revert. lockoutConfirmed is the flag
+// --locked-out, with which the operator vouches for whatever the store cannot verify.
 func (p *Plan) RemainingSignIns(wasUsed, lockoutConfirmed bool) ([]Finding, error) {
 	name := p.trace.stolenName
 	user := parse(p.present[userPrefix+name]) // the zero entity if no user has this name

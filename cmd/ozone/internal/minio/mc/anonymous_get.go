@@ -190,7 +190,7 @@ func describeAccess(public authz.PublicAccess) string {
 		return "make certain requests"
 	}
 
-	// hasCustomGrant says that the policy allows something beyond the standard rights, but not what.
+	// hasCustomGrant says that something beyond the standard rights is public, but not what.
 	// Without a standard right, the verbs above already describe such a grant, so we claim nothing further.
 	if hasCustomGrant(public) && hasStandardRight {
 		verbs = append(verbs, "make certain other requests")
