@@ -90,7 +90,7 @@ func (h *heartbeat) renew(ctx context.Context, repo *backend.Backend) error {
 	name := fmt.Sprintf("%s%s/heartbeat", progressFolder, stampOf(time.Now()))
 	next := heartbeat{repo: repo, name: name, written: time.Now()}
 
-	content := &backuppb.Point{IntervalNs: int64(heartbeatEvery)} // all files in this folder must decode as a Point
+	content := &backuppb.Point{IntervalNs: int64(heartbeatEvery)} // a Writer reads this folder's files as Points
 	if err := writeProgressFile(ctx, repo, next.name, content); err != nil {
 		next.remove(ctx) // the file may have arrived despite the error
 		return err

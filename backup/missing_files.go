@@ -71,7 +71,7 @@ func (w *Writer) hasListedThisRound() bool { return w.roundsSinceListing == 0 }
 
 // listingDue reports whether the whole repository should be listed after this backup round. Listings cost money, so
 // each round earns a budget of listedPerRound files. For example, a repository with ten times that many files is listed
-// after every tenth round. The final round before a shutdown always lists.
+// after every tenth round. In the final round before a shutdown, a listing is due regardless of the budget.
 func (w *Writer) listingDue() bool {
 	budget := w.roundsSinceListing * listedPerRound
 	return budget >= w.listedFiles || w.finalRound

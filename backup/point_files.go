@@ -105,7 +105,7 @@ func writePoint(ctx context.Context, repo *backend.Backend, name string, content
 	return repo.Write(ctx, name, data, lockUntil)
 }
 
-// writeProgressFile uploads a temporary file. It gets no S3 object lock, because it will soon be deleted.
+// writeProgressFile uploads a temporary file. It requests no S3 object lock, because the file will soon be deleted.
 func writeProgressFile(ctx context.Context, repo *backend.Backend, name string, content *backuppb.Point) error {
 	var noLock time.Time
 	return writePoint(ctx, repo, name, content, noLock)

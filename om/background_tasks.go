@@ -108,8 +108,8 @@ func (s *Server) expiryTasks() []*tasks.Task {
 // taskFunc is tasks.Task.Batch.
 type taskFunc = func(context.Context) (more bool, err error)
 
-// asLeader adapts a function that needs the leader's in-memory state to the signature of a background task. The
-// function does all its work in one call, so the task never reports that there is more to do.
+// asLeader adapts a function that needs the leader's in-memory state to the signature of a background task. The task
+// never reports that there is more to do, so any work that the function leaves over waits for the task's next run.
 func (s *Server) asLeader(work func(context.Context, *leaderState) error) taskFunc {
 	return func(ctx context.Context) (more bool, err error) {
 		leader, err := s.leader(ctx)

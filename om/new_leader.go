@@ -220,7 +220,9 @@ func (s *Server) skipPossiblyUsedIDs(ctx context.Context, term uint64) error {
 		return err
 	}
 	if isTermFromClock := term >= raftnode.FirstTimedTerm; !isTermFromClock {
-		return nil // the oms have never all been stopped, so nothing can have been rolled back
+		// The term only counts elections, so it says nothing about ids. The group has never restarted as a whole, or
+		// this om has no peers, and does not take its term from the clock when it restarts.
+		return nil
 	}
 	if nextID >= term {
 		return nil // the counters have been advanced already

@@ -30,8 +30,8 @@ func (c *container) isFileGone() bool {
 		return false
 	}
 
-	// The file is gone, but we may have removed it ourselves. We always set roleRetiring before we do so. Reading the
-	// state only now, after the lookup, therefore cannot miss a concurrent removal.
+	// The file is gone, but we may have removed it ourselves. Before we do so, we set roleRetiring, or stop the log if
+	// it is still being built. Reading the state only now, after the lookup, cannot miss such a concurrent removal.
 	state := c.currentState()
 	removedByUs := state.role == roleRetiring || state.isStopped()
 	return !removedByUs

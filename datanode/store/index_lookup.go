@@ -24,8 +24,8 @@ func (c *container) rowOf(blockID uint64, allowed source) (_ row, found bool, _ 
 		checkpoint := c.index.stored
 		c.mu.RUnlock()
 		if isInMemory || checkpoint == nil {
-			// A log that failed to load has no checkpoint, so it always ends up here. loadErr, which is otherwise nil,
-			// keeps the caller from concluding that the block does not exist.
+			// A log that could not be read at startup ends up here, because leaveUnread has emptied its index. loadErr,
+			// which is otherwise nil, keeps the caller from concluding that the block does not exist.
 			return recent, isInMemory, c.loadErr
 		}
 

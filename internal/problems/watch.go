@@ -86,7 +86,7 @@ func (w *Watch) Observe(status *ompb.ClusterStatus) (hasUnlogged bool) {
 func carryOver(current, previous []*ompb.Problem) []*ompb.Problem {
 	for _, problem := range previous {
 		if isOutage := hidesOtherProblems(problem); isOutage {
-			continue // outages are always visible, so an outage that is missing from current has really ended
+			continue // the outage that current shows replaces any earlier outage
 		}
 		if find(current, Kind(problem.Kind)) == nil {
 			current = append(current, problem)

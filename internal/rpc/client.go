@@ -118,7 +118,8 @@ func (c *Client) Call(ctx context.Context, method string, req, resp proto.Messag
 // as soon as CallBulk returns.
 func (c *Client) CallBulk(ctx context.Context, method string, req proto.Message, reqPayload []byte, resp proto.Message,
 	respBuf []byte) (respPayload []byte, err error) {
-	// Large transfers use separate connections, so that small control messages never wait behind them.
+	// Large transfers use separate connections, so that small control messages do not wait behind them. The size of the
+	// response is not known yet, so it is estimated from respBuf.
 	connection := c.control
 	if len(reqPayload) >= bulkBytes || cap(respBuf) >= bulkBytes {
 		connection = c.bulkSlot()

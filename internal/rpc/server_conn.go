@@ -139,7 +139,7 @@ func (sc *serverConn) encodeResponse(responseHeader header, message proto.Messag
 // request and of its payload. payloadBuffer is nil if the request has no payload.
 func (sc *serverConn) start(request frame, payloadBuffer *buffer) {
 	ctx, cancel := sc.context(&request)
-	go func() { // needs no WaitGroup, because Server.Close waits for all running calls
+	go func() { // not in the server's WaitGroup, because Server.Close waits only a limited time for running calls
 		var payload []byte
 		if payloadBuffer != nil {
 			payload = payloadBuffer.b

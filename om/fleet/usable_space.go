@@ -42,7 +42,7 @@ func (p Policy) Fill(cluster, working []Candidate) Filling {
 		capacity += datanode.Capacity
 	}
 	// The simulation advances in steps: it chooses datanodes, and writes stepFraction of a disk's capacity to each. If
-	// the disks are 40% free and are to be filled in 20 steps each, a step writes 2%.
+	// freeFraction is 0.4 and each disk is to be filled in 20 steps, stepFraction is 0.02.
 	freeFraction := float64(free) / float64(max(capacity, 1))
 	stepFraction := freeFraction / float64(stepsPerDisk(len(working)))
 

@@ -82,7 +82,7 @@ func (s *Service) evictionProgressOf(b bucket) *evictionProgress {
 // state of a day ago.
 //
 // stop tells the caller to evict no more in this round, because the goal is met or a whole page of work is done. If
-// stop is false, the bucket has no such versions left.
+// stop is false, the bucket has no such versions left that may be evicted now.
 func (s *Service) evictUnprotected(ctx context.Context, round roundState, bkt bucket,
 	goal *evictionGoal) (stop bool, err error) {
 	// First, the versions that were deleted or overwritten soon after they were written.
@@ -182,7 +182,7 @@ func firstEvictableWrite(round roundState, bkt bucket, filter evictionFilter) ui
 		return 1
 	}
 
-	// Versions that were written more than a day ago are always spared.
+	// In any other bucket, versions that were written more than a day ago are spared, whatever the filter says.
 	firstWriteOfLastDay := round.lastOldWriteIndex + 1
 	if filter.alsoYoungOriginals {
 		return firstWriteOfLastDay // the last resort: spare nothing else

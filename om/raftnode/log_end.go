@@ -136,9 +136,9 @@ func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
 	return readUpToUnusedSpace(file, end)
 }
 
-// readUpToUnusedSpace reads a segment from an offset until the file ends or only zeros follow. A segment is allocated
-// in advance, and reading all its unused space would slow down every start. A fixed limit would not do either, because
-// a single entry can have several megabytes.
+// readUpToUnusedSpace reads a segment from an offset until the file ends, or until searchStep bytes in a row are zero.
+// A segment is allocated in advance, and reading all its unused space would slow down every start. A fixed limit would
+// not do either, because a single entry can have several megabytes.
 func readUpToUnusedSpace(file *os.File, offset int64) ([]byte, error) {
 	var written []byte
 	step := make([]byte, searchStep)

@@ -121,7 +121,7 @@ func (n *Node) firstIndexToKeep() (uint64, error) {
 	}
 	normalBytes, catchUpBytes := logBudgets(files, tableBytes, free)
 
-	// Some log is always kept, for followers that are down now.
+	// For followers that are down now, keep as many of the newest log files as fit into the normal budget.
 	keepFrom := oldestEntryWithin(files, normalBytes)
 
 	// For a follower that answers, go further back to where its log ends, as far as the larger budget allows. Its last

@@ -135,7 +135,7 @@ func editTables(dir string, index, term uint64, edit func(*table.Txn) error) (ui
 // id, an empty log, the current term and a checkpoint.
 //
 // The log will continue after checkpointIndex. tableIndex is the last entry that the table has applied. It may be lower
-// than checkpointIndex, because raft's internal entries never reach the table.
+// than checkpointIndex, because some of raft's own entries, such as a new leader's no-op, never reach the table.
 func createRaftFiles(dir, id string, tableIndex, checkpointIndex, term uint64) (err error) {
 	if err := writeID(dir, id); err != nil {
 		return err

@@ -103,7 +103,7 @@ func (s *snapshots) noteReceivedTerms(request any) {
 // and term identify the snapshot's last entry.
 //
 // Each node keeps a file with the terms of the entries that are not in its log any more, so that diverged histories can
-// be detected. This node never had the entries that the snapshot covers, so it takes their terms from the leader.
+// be detected. A snapshot can cover entries that this node never had, so the node takes the terms from the leader.
 func (s *snapshots) adoptTerms(index, term uint64) {
 	received := s.receivedTerms.Load()
 	if received == nil || len(*received) == 0 {

@@ -233,7 +233,7 @@ func (s *survey) isClusterUnchanged(cache *resultCache) bool {
 		return false // containers may need another redundancy scheme
 	}
 
-	// Free space matters only to containers that need work, and their results are never cached.
+	// Free space can be ignored, because a result that depends on it is never cached.
 	sameButForSpace := func(a, b evaluation.Node) bool {
 		a.Free = b.Free
 		return a == b

@@ -136,7 +136,7 @@ func (a *assessment) hasAllCopies(counter *copyCounter, container *evaluation.Co
 // acceptsUnconfirmedCopies reports whether a container's copies count toward its redundancy without proof that they are
 // complete.
 //
-// While a container is being written, the reports of its copies always lag behind, so there can be no such proof. The
+// While a container is being written, any report of a copy may be out of date, so there can be no such proof. The
 // copies are then trusted unless there is a sign of trouble.
 func (a *assessment) acceptsUnconfirmedCopies(container *evaluation.Container, verdict evaluation.Verdict) bool {
 	if container.Info.State == dnpb.ContainerState_CLOSED {

@@ -151,8 +151,8 @@ func isNeededByObjects(container *evaluation.Container, verdict evaluation.Verdi
 	case verdict.Health == evaluation.Empty:
 		return false
 	case !hasBlocksInMetadata && verdict.Health == evaluation.UnderReplicated:
-		// All blocks have been freed, but the datanodes have yet to delete them. The container stays under-replicated
-		// until then, because repairs do not copy freed blocks.
+		// The datanodes hold only blocks that no object uses: freed ones that await deletion, or uncommitted ones.
+		// Such a container can stay under-replicated for a while, because repairs do not copy freed blocks.
 		return false
 	case isAbandoned(container):
 		// The container has no objects, but cannot finish closing, because all its datanodes are dead.

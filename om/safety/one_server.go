@@ -109,7 +109,7 @@ func (c *Census) addDisk(disk MemberDisk) (serverID string) {
 }
 
 // relabelAsDisk gives a datanode the names of its disk, and marks it as failed if the disk does not work. The operator
-// of a single-machine store deals with disks, and never sees datanodes.
+// of a single-machine store thinks in disks, not in datanodes.
 func (s *Server) relabelAsDisk(disk MemberDisk) {
 	s.Title = "disk " + disk.Path
 	s.Names = append(s.Names, disk.ID)

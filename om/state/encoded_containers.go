@@ -26,8 +26,8 @@ func (c *call) setContainerShards(container *ompb.ContainerInfo, r *ompb.SetCont
 
 	container.Encoding = r.Encoding
 	container.Nodes = r.Nodes
-	// A container that is converted back to replicas always gets three. Setting the factor for shards too is harmless,
-	// because they ignore it.
+	// The replication factor becomes three in either case. It does not affect the number of shards. For an encoded
+	// container, it says how many replicas to make if the container is converted back.
 	container.Replication = ompb.ReplicationThree
 	c.putContainer(container)
 	return containerResponse(container), nil

@@ -26,8 +26,8 @@ func CurrentCopy(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo) string {
 		if key == deleted.Key {
 			continue
 		}
-		// The alarm never counts deletions of work files (lock files and temporary files). If such a copy were
-		// accepted, renaming an object to a temporary name and then deleting it would go unnoticed.
+		// The alarm ignores a work file (a lock file or temporary file) that its own writer deletes within a day. If
+		// such a copy were accepted, renaming an object to a temporary name and then deleting it could go unnoticed.
 		if undoplan.IsWorkFile(key, deleted.Size) {
 			continue
 		}

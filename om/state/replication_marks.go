@@ -54,8 +54,8 @@ func (e *edit) reusesID() bool {
 
 // countLeftOut updates a replication target's count of the versions that match its rules, but are not sent to it.
 //
-// It is called for edits that have arrived from another store. These are never forwarded, because two stores could
-// otherwise send a change back and forth forever.
+// It is called for edits that have arrived from another store. These are not forwarded on arrival, because two stores
+// could otherwise send a change back and forth forever. A resync does send such versions; see queueScanned.
 func (c *call) countLeftOut(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, incoming *edit) {
 	addsVersion := incoming.new != nil && !incoming.inPlace()
 	if addsVersion && ruleForVersion(target, incoming.new) != nil {

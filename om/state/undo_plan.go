@@ -240,7 +240,7 @@ func (w *undoKeyWalk) seek(name string) {
 	}
 }
 
-// needsKeysWithoutHistory reports whether the request also concerns keys that have never lost a version. Such keys may
+// needsKeysWithoutHistory reports whether the request also concerns keys with no version in the history. Such keys may
 // be newly created, so they matter when new keys are to be deleted ("undo --exact") or counted.
 func (u *undoPage) needsKeysWithoutHistory() bool { return u.r.Exact || u.onlyCountsNewer() }
 

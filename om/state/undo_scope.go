@@ -29,8 +29,8 @@ func (c *call) findUndoScope(r *ompb.FindUndoScope) (*ompb.Response, error) {
 }
 
 // findKeyScope looks for a single key in a bucket and in its history. The result also says how far an undo of that key
-// has to go back: BeforeLastLoss is the raft index just before user last deleted or overwrote the key, or 0 if that
-// never happened. An empty user stands for anybody.
+// has to go back: BeforeLastLoss is the raft index just before user last deleted or overwrote the key, or 0 if the
+// history has no such change. An empty user stands for anybody.
 func (c *call) findKeyScope(bucket *ompb.BucketInfo, name, user string) *ompb.UndoScope {
 	// This is a search by prefix. If the key exists, it sorts first among the keys that begin with its name.
 	isStored := c.firstStoredKey(bucket, name) == name

@@ -157,7 +157,7 @@ func (t *Task) retryDelay() time.Duration {
 	batchDuration := time.Since(t.batchBegan)
 	delay := max(retryAfter, 10*batchDuration)
 
-	// But a failure never makes the task wait longer than a success would.
+	// But a failure never makes the task wait longer than its normal interval.
 	return min(delay, t.Every)
 }
 

@@ -319,8 +319,9 @@ func (p *planner) wouldChangeVisibleContent(version *ompb.KeyInfo) bool {
 		return false // a marker shows no object at all, and the current object is visible already
 	}
 
-	// Dates can be wrong, whereas serial numbers give the true order of the writes. A restore never lets a version hide
-	// a later write, so a version that is merely misdated does not become current.
+	// Dates can be wrong, whereas serial numbers give the true order of the writes. A restore does not let a misdated
+	// version hide a client's later write (see wouldHideLaterWrite in om/state). An imported version has no such
+	// protection.
 	top := p.Newest() // the current object or a delete marker, or nil
 	isMisdated := version.Serial < top.GetSerial()
 	return !isMisdated

@@ -56,7 +56,8 @@ func (p *planner) endOfLastWrite() uint64 {
 // continuesRapidOverwrites reports whether the last removal in the undo's time range is an overwrite by a client, and
 // version was written within a second of that overwrite, before or after. The two then count as one burst of writes.
 //
-// Only the timestamps can show this, because the history omits versions that are overwritten within a second.
+// It compares timestamps, because the versions in between may be missing: the history normally omits a version that its
+// own writer overwrites within the same second.
 func (p *planner) continuesRapidOverwrites(version *ompb.KeyInfo) bool {
 	removal := p.lastRemovalUpTo(p.UntilIndex) // the planner is given no removals from before the range
 	isOverwriteByClient := removal.GetOverwritten() && !removal.GetByUndo()

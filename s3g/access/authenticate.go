@@ -78,8 +78,8 @@ func (a *Control) Identify(r *request.Request, token string, verify func(secret 
 		}
 		err = verify(secret)
 		if err != nil && a.credentials.EvictUnlessFresh(request.Text(r.Auth.AccessKey)) {
-			// The secret may have changed since it was cached, so try again with the secret from om. This does not loop
-			// forever, because a freshly fetched secret is not evicted.
+			// The secret may have changed since it was cached, so try again with the secret from om. A secret that was
+			// requested less than a second ago is not evicted, so the loop ends as soon as om answers that quickly.
 			continue
 		}
 		if token == "" { // the secret of a session is random, and needs no protection from guessing

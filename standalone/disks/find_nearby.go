@@ -68,7 +68,7 @@ func foldersBelow(dir string, depth int) (all []string) {
 // hasStore reports whether dir has any data of a store.
 func hasStore(dir string) bool {
 	folder := Folder(dir)
-	_ = folder.read() // an unreadable store does not count, because this server could not use it anyway
+	_ = folder.read() // after an error, judge by the files that could be read
 	return !folder.blank()
 }
 

@@ -96,8 +96,8 @@ func (f identityFacts) mixedFolderRows() []identityRow {
 func (f identityFacts) unsafeCopyRows() []identityRow {
 	return []identityRow{
 		{
-			// One folder looks like a copy, because its original may still be at its old path. Another folder is where
-			// it has always been, and so belongs to the original store.
+			// One folder looks like a copy, because its original may still be at its old path. Another folder has not
+			// moved since it was last used, and so is taken to belong to the original store.
 			name:    "store-and-copy",
 			applies: f.originalMayExist() && f.hasUnmovedDisk,
 			refusal: "the command line mixes the folders of a store with " +

@@ -388,7 +388,7 @@ func (s *Set) Close() error {
 		if disk.answers() {
 			responsive = append(responsive, disk)
 		}
-		// end queues the release of the folder. The retry mode does not matter, because only Run retries disks.
+		// end queues the release of the folder. The retry mode does not matter, because the Set is not used again.
 		disk.end(errors.New("the server is stopping"), retryOnFolderChange)
 	}
 

@@ -132,7 +132,7 @@ func (a *consensus) commit(next state) {
 }
 
 // hasQuorum reports whether the disks inUse may change the state of the store. voters are the ids of all disks that
-// count towards a majority. The rule ensures that the absent disks can never make changes of their own as well.
+// count towards a majority. On a single server, the rule ensures that the absent disks cannot form a quorum as well.
 func (a *consensus) hasQuorum(voters, inUse []string) bool {
 	if a.state.hasJoinedCluster() {
 		return len(inUse) > 0 // in a cluster, Raft among the machines decides who may write, so any disk is enough

@@ -199,7 +199,7 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	responses := make(chan response, len(c.configured))
 	for _, o := range c.configured {
 		asking.Go(func() {
-			// Use a temporary connection, because this question is rarely asked twice.
+			// Use a temporary connection, because the client stops asking once its choice of cluster is final.
 			om := rpc.NewClient(o.addr, c.opts.RPC)
 			info, err := askGroup(ctx, om.Call)
 			responses <- response{info, err}

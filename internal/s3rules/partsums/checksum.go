@@ -138,7 +138,7 @@ func typeOfExpected(want *ompb.Checksum, upload *ompb.UploadInfo) string {
 	if want.Algorithm == upload.ChecksumAlgorithm && upload.ChecksumType != "" {
 		return upload.ChecksumType
 	}
-	// The client has never named a type. Assume the type that it can compute without knowing the parts.
+	// The client has named no type for this algorithm. Assume the type that it can compute without knowing the parts.
 	return FullObject
 }
 

@@ -132,8 +132,9 @@ func (p *plan) simulatePendingDeletions(findings []Finding) {
 // findContainersWithoutTarget records in the forecast which containers cannot be repaired because no datanode is
 // eligible for their new replica or shard.
 //
-// p must have planned all findings without limits on orders or space. The lack of a datanode is then the only reason
-// why a container can have been left out.
+// p must have planned all findings without limits on orders or space. A container that still gets no new copy is taken
+// to lack a datanode. That also catches containers that were left out for another reason, such as an optional move,
+// which a trial plan skips.
 func (p *plan) findContainersWithoutTarget(forecast *Forecast, findings []Finding) {
 	forecast.WithoutTarget = map[uint64]bool{}
 	forecast.AwaitsMachine = map[uint64]bool{}

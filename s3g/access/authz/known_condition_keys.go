@@ -69,8 +69,8 @@ func knownKey(key string) bool {
 	return ofS3 || strings.HasPrefix(key, "aws:")
 }
 
-// CheckDenials returns an error if the policy has a Deny that can never apply. Call it before storing a policy, because
-// the author would otherwise rely on a protection that does not exist.
+// CheckDenials returns an error if checkDenyCanApply finds a mistake that keeps a Deny from applying. Call it before
+// storing a policy, because the author would otherwise rely on a protection that does not exist.
 func (p *Policy) CheckDenials() error {
 	for i := range p.statements {
 		if p.statements[i].allow {

@@ -89,7 +89,7 @@ func (b *Brake) Judge(from forwarded.Client, accessKey string, right bool) {
 	}
 
 	// A guesser may share an address with the key's owner, for example behind a proxy. So that the owner does not
-	// suffer, a right password is never delayed once the key has worked from that address.
+	// suffer, a right password is not delayed if the brake remembers that the key has worked from that address.
 	if hasWorkedBefore := b.creditIfProven(source); hasWorkedBefore {
 		return
 	}

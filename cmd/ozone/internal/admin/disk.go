@@ -171,7 +171,7 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 	return cmd
 }
 
-// makeFoldersAbsolute replaces the folders in args by their absolute paths, because the server has another working
+// makeFoldersAbsolute replaces the folders in args by their absolute paths, because the server may have another working
 // directory. An argument that is the id of a known disk stays as it is.
 func makeFoldersAbsolute(args []string, known []client.StoreDisk) {
 	for i, arg := range args {

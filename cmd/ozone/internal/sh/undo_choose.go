@@ -250,12 +250,12 @@ func (u *undo) mentionEarlierChanges(ctx context.Context) error {
 	if u.options.By == "" {
 		return nil
 	}
-	if u.mergesDeletedBucket() { // there is no command to print, because no flag selects a deleted bucket
+	if u.mergesDeletedBucket() { // there is no command to print, because undo has no flag to select a deleted bucket
 		return nil
 	}
 
-	// Search the history that ends where the undo's period begins. ListChangeSets returns everything up to Until,
-	// latest first, and ignores At.
+	// Search the history that ends where the undo's period begins. ListChangeSets ignores At. It returns the latest and
+	// the largest change sets up to Until, latest first.
 	query := u.options
 	query.Until = u.options.At
 	earlier, err := u.store.ListChangeSets(ctx, u.bucket.Ref(), query)

@@ -330,8 +330,9 @@ func (e entity) content() []byte {
 func (p *Plan) endRoleSessions(revocationStart time.Time) {
 	cutoff := p.sessionCutoff()
 
-	// The thief holds no session if there was never a chance to begin one, or if an earlier revocation has already
-	// ended all sessions up to the last chance.
+	// No step is needed if the thief had no known chance to begin a session, or if an earlier revocation has already
+	// ended all sessions up to the last chance. The exception is a role that this plan has yet to disable, because the
+	// thief may have assumed that role since.
 	thiefsLastChance, reason := p.trace.lastChanceOfSession(revocationStart)
 	mayHoldSession := !thiefsLastChance.IsZero() && thiefsLastChance.After(sessionsLastEnded(cutoff))
 	if !mayHoldSession && !p.disablesRole() {
@@ -366,11 +367,12 @@ func (p *Plan) disablesRole() bool {
 // that lay GatewayLag in the future.
 func sessionsLastEnded(cutoff iam.Mark) time.Time { return cutoff.Time.Add(-GatewayLag) }
 
-// lastChanceOfSession returns the last time at which the thief could assume a role, or the zero time if that was never
-// possible. reason explains how, and completes the message "end the sessions, because the key ...".
+// lastChanceOfSession returns the last time at which the thief is known to have had a way to assume a role, or the zero
+// time if there is none. reason explains how, and completes the message "end the sessions, because the key ...".
 func (t *trace) lastChanceOfSession(revocationStart time.Time) (_ time.Time, reason string) {
 	// The thief has up to two ways to assume a role. A stolen session can begin further sessions until revocationStart.
-	// A tampered role or provider admits the thief until t.trustTamperedUntil. If both apply, take the later time.
+	// Or the thief has tampered with a role or a provider: t.trustTamperedUntil is the time of the last such edit, or
+	// of the provider's repair. If both apply, take the later time.
 	if t.roleIsStolen && t.trustTamperedUntil.Before(revocationStart) {
 		return revocationStart, "may have used one to begin others"
 	}

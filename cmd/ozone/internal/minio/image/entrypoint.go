@@ -42,7 +42,8 @@ func Command(args []string) []string {
 const healthTimeout = 4 * time.Second
 
 // Healthcheck is the health check of the container image. It returns the exit code: 0 for healthy, and 1 otherwise. A
-// container is healthy if its server is ready for requests. A container that only runs clients is always healthy.
+// container is healthy if its server is ready for requests. It is also healthy if it seems to run only clients: no
+// process looks like a server, and /data is unused.
 func Healthcheck(ctx context.Context) int {
 	// The arguments of the container's main process say which server runs, and on which port. If they cannot be read,
 	// storeIsReady tries the default port.
