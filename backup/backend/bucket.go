@@ -316,11 +316,15 @@ func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 func (b *s3Bucket) strengthenGovernanceLock(ctx context.Context, v version, until time.Time,
 	lastsLongEnough bool) error {
 	// If our key has the privilege, the lock is worthless. Use the privilege to switch to COMPLIANCE mode.
-	if err := b.putRetention(ctx, v, minio.Compliance, until, withBypass); err == nil {
+	err := b.putRetention(ctx, v, minio.Compliance, until, withBypass)
+	if err == nil {
 		return nil
 	}
+	if !isRefusal(err) { // an outage says nothing about the privilege
+		return err
+	}
 
-	// We take any failure to mean that our key lacks the privilege. Then GOVERNANCE mode is protection enough.
+	// The refusal means that our key lacks the privilege. Then GOVERNANCE mode is protection enough.
 	if lastsLongEnough {
 		return nil
 	}
