@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -124,13 +125,13 @@ func (w *Writer) checkNotTakenOver(ctx context.Context) error {
 
 	// Each folder's name begins with the recovery number of the store that wrote it. That number grows with every
 	// restore, so a higher number than ours suggests a restored copy.
-	var suspects []string
+	suspects := map[string]bool{}
 	for _, name := range folders {
 		number, _, _ := strings.Cut(name, "-")
 		recovery, err := strconv.ParseUint(number, 10, 64)
 		isYounger := err == nil && recovery > w.lastPoint.chain.recovery
 		if isYounger && !w.examinedChains[name] {
-			suspects = append(suspects, name)
+			suspects[name] = true
 		}
 	}
 	if len(suspects) == 0 {
@@ -139,23 +140,22 @@ func (w *Writer) checkNotTakenOver(ctx context.Context) error {
 
 	// Anybody with access to the bucket can create such a folder, so only a restore point that decrypts is proof. The
 	// points of a real copy would sort after all of ours, so testing the newest point covers every suspect.
-	if err := w.checkOwnsNewestPoint(ctx); err != nil {
-		return err
-	}
-	for _, name := range suspects { // a false alarm, which need not be examined again
-		w.examinedChains[name] = true
-	}
-	return nil
-}
-
-// checkOwnsNewestPoint fails if the newest readable restore point in the repository belongs to another store.
-func (w *Writer) checkOwnsNewestPoint(ctx context.Context) error {
 	points, err := Points(ctx, w.repo)
 	if backend.IgnoreErrHidden(err) != nil { // a listing that may be incomplete (ErrHidden) must not stop the backup
 		return err
 	}
-	_, err = w.store.loadNewestAsOwner(ctx, w.repo, points, withoutBlocks) // called only for its test of the owner
-	return err
+	if _, err := w.store.loadNewestAsOwner(ctx, w.repo, points, withoutBlocks); err != nil {
+		return err
+	}
+
+	// A false alarm need not be examined again. But a folder without points stays suspect, because on a disk, a real
+	// copy creates its folder before its first point.
+	for _, point := range points {
+		if folder := path.Base(path.Dir(point.Name())); suspects[folder] {
+			w.examinedChains[folder] = true
+		}
+	}
+	return nil
 }
 
 // CheckOriginalStopped fails unless the original store, from whose backup the store behind c was restored, is known to
