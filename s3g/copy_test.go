@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -48,12 +49,20 @@ func (s *observedStore) StatObject(ctx context.Context, ref client.KeyRef, owner
 	return o, err
 }
 
+func (s *observedStore) GetObject(ctx context.Context, ref client.KeyRef, owner string) (client.Object, error) {
+	o, err := s.Store.GetObject(ctx, ref, owner)
+	if s.oneGeneration.Load() {
+		o.Generation = 1
+	}
+	return o, err
+}
+
 func (s *observedStore) CopyObject(ctx context.Context, src, dst client.KeyRef,
 	o client.CopyOptions) (client.Object, error) {
 	if f := s.beforeCopy.Swap(nil); f != nil {
 		(*f)()
 	}
-	if now, err := s.GetObject(ctx, src, ""); err == nil && s.oneGeneration.Load() {
+	if now, err := s.Store.GetObject(ctx, src, ""); err == nil && s.oneGeneration.Load() {
 		o.SourceCondition.IfGeneration = now.Generation
 	}
 	return s.Store.CopyObject(ctx, src, dst, o)
@@ -167,6 +176,23 @@ func TestCopyOfAnImportedVersionHasItsDataKey(t *testing.T) {
 		if read != 200 {
 			t.Errorf("GET of the copy: status = %v, want 200", read)
 		}
+	}
+}
+
+func TestCopyOfAnImportedVersionHasItsTags(t *testing.T) {
+	store, bucket := serveObserved(t, "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	store.oneGeneration.Store(true)
+	version := bucket + "/source?versionId=01234567-0123-0123-0123-0123456789a"
+	for _, n := range []string{"2", "1"} {
+		expect(t, "PUT", version+n, n, 200, "", replicaOf("200"+n+"-01-01T00:00:00Z", "X-Amz-Tagging", "n="+n)...)
+	}
+	store.beforeCopy.Store(new(func() { expect(t, "DELETE", version+"2", "", 204, "") }))
+	expect(t, "PUT", bucket+"/copy", "", 200, "", copyFrom("source")...)
+	if _, _, content := ask(t, "GET", bucket+"/copy", ""); content != "1" {
+		t.Errorf("content = %q, want that of version 1", content)
+	}
+	if _, _, tags := ask(t, "GET", bucket+"/copy?tagging", ""); !strings.Contains(tags, "<Value>1</Value>") {
+		t.Errorf("tags = %s, want those of version 1", tags)
 	}
 }
 

@@ -177,7 +177,7 @@ func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyR
 		}
 		obj, err := s.copyVersion(r, on, src, &from, spec, o)
 		mayHaveChanged := errors.Is(err, ozerr.PreconditionFailed) || errors.Is(err, ozerr.VersionNotFound)
-		retry := mayHaveChanged && s.overwritten(r, src, from.Generation)
+		retry := mayHaveChanged && s.sourceChanged(r, src, &from)
 		if !retry {
 			return obj, err
 		}
@@ -230,6 +230,10 @@ func (s *Service) copyBySharing(r *request.Request, sourceRef client.KeyRef, sou
 	customerKey *encryption.CustomerKey, spec encryption.Spec, options client.CopyOptions) (client.Object, error) {
 	// om looks up sourceRef again. Make the copy fail if the source has been overwritten meanwhile.
 	options.SourceCondition.IfGeneration = source.Generation
+	// Imported versions can have the same generation, so demand the same content and date too. Naming the version
+	// instead would hide an overwrite, and a copy onto itself would then bring the old content back.
+	options.SourceCondition.IfMatch = []string{source.ETag} // copyVersion has checked the client's own If-Match
+	options.SourceCondition.IfModified = source.Modified
 
 	// Encrypted blocks keep their data key, which is wrapped again with the key that spec names for the copy.
 	var err error
@@ -237,9 +241,8 @@ func (s *Service) copyBySharing(r *request.Request, sourceRef client.KeyRef, sou
 		return client.Object{}, err
 	}
 	if options.Encryption != nil && source.Bucket.Versioning != "" {
-		// Imported versions can have the same generation, so the condition above may let om pick another version. A
-		// plain copy would still be readable then, but this data key fits only the blocks of source. So name the
-		// version by its id too.
+		// Even a version with the same content has another data key. This one fits only the blocks of source, so here
+		// the version has to be named.
 		sourceRef.VersionID = request.VersionName(source.VersionID)
 	}
 
@@ -408,6 +411,12 @@ func (s *Service) copyBytes(r *request.Request, from *client.Object, customer *e
 		obj.SourceVersionID = request.VersionName(from.VersionID)
 	}
 	return obj, nil
+}
+
+// sourceChanged is like overwritten, but also tells imported versions of the same generation apart.
+func (s *Service) sourceChanged(r *request.Request, src client.KeyRef, authorized *client.Object) bool {
+	current, err := s.Store.GetObject(r.Context(), src, anyOwner)
+	return err != nil || current.Generation != authorized.Generation || current.VersionID != authorized.VersionID
 }
 
 // overwritten reports whether the object at src has been replaced or deleted since it had the given generation. A
