@@ -88,3 +88,14 @@ func TestRevokeOfRootSparesTheLocksOfTheNewPassword(t *testing.T) {
 	w.wantLocks("honest", 0, true)
 	w.ozone(revoke, "", 0)
 }
+
+func TestRevokeOfRootUnderItsFormerName(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "root")
+	revoke := "admin revoke admin -y --locked-out" + sinceNow()
+	a.need(a.query(a.root, "iam", "CreateUser", "UserName", "early"))
+	a.root.AccessKey = "chief"
+	a.changePassword("first-password") // only the name is new
+	a.need(a.query(a.root, "iam", "CreateUser", "UserName", "late"))
+	a.operator().ozone(revoke, "", 255, "user late: disable", "the root password is not new")
+}

@@ -74,12 +74,7 @@ func NewPlan(ctx context.Context, c *client.Client, stolenName string,
 // findCompromisedCredentials starts from the stolen credential, and records in the plan which further credentials its
 // thief has gained. documents is the current content of IAM.
 func (p *Plan) findCompromisedCredentials(ctx context.Context, c *client.Client, documents []client.IAMDocument) error {
-	// If the root password was stolen, the replay must know until when root's changes are the thief's.
-	if err := p.trace.suspectRootIfStolen(ctx, c, p.rootPasswordRecord()); err != nil {
-		return err
-	}
-
-	historyStart, err := p.trace.replayHistory(ctx, c, documents)
+	historyStart, err := p.trace.replayHistory(ctx, c, documents, p.rootPasswordRecord())
 	if err != nil {
 		return err
 	}

@@ -39,7 +39,8 @@ type trace struct {
 	roleIsStolen bool      // see traceStolenRole
 	webAccess    webAccess // see addWebIdentities
 	stolenPerson *iam.Mark // see addPerson
-	rootIsStolen bool      // see suspectRootIfStolen
+	rootIsStolen bool      // the stolen name is root's login name at a running gateway
+	stoodForRoot bool      // IAM or its history shows the stolen name as a login name or an access key of root
 
 	namesakes []iam.Mark // the people who have the stolen name, if a user or a key has it too
 
@@ -73,7 +74,8 @@ func newTrace(stolenName string, stolenAt time.Time) *trace {
 //
 // The history is read twice. To judge a change, we must know who owned the access key that made it. But the owner's
 // document may appear only later in the history, or only in present.
-func (t *trace) replayHistory(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
+func (t *trace) replayHistory(ctx context.Context, c *client.Client, present []client.IAMDocument,
+	rootPasswordRecord iam.Mark) (time.Time, error) {
 	// The stolen name may belong to a person who signs in through an identity provider.
 	if err := t.addPerson(ctx, c, present); err != nil {
 		return time.Time{}, err
@@ -82,6 +84,9 @@ func (t *trace) replayHistory(ctx context.Context, c *client.Client, present []c
 	// First pass: collect the keys and roles from all past and present versions of the documents.
 	_, err := c.VisitIAMHistory(ctx, t.since, func(author *ompb.Author, change *ompb.IAMChange) {
 		before := client.IAMDocumentFrom(change.Before)
+		if author.User == ompb.Root && author.AccessKey == t.stolenName {
+			t.stoodForRoot = true
+		}
 		t.addKeys(before)
 		t.traceStolenRole(before)
 		t.addDeletion(author, change) // lets the second pass recognize a deletion plus a creation as a renaming
@@ -95,13 +100,18 @@ func (t *trace) replayHistory(ctx context.Context, c *client.Client, present []c
 	}
 	t.addWebIdentities()
 
+	// If the root password was stolen, the second pass must know until when root's changes are the thief's.
+	if err := t.suspectRootIfStolen(ctx, c, rootPasswordRecord); err != nil {
+		return time.Time{}, err
+	}
+
 	// Second pass: decide for each change whether the thief has made it.
 	return c.VisitIAMHistory(ctx, t.since, t.visit)
 }
 
-// suspectRootIfStolen checks whether the stolen name is root's login name. If so, the thief has the root password, and
-// all changes by root are suspect until every gateway has a new password. passwordRecord says when each root password
-// was in use.
+// suspectRootIfStolen checks whether the stolen name is or was root's login name. If so, the thief has the root
+// password, and all changes by root are suspect until every gateway has a new password. passwordRecord says when each
+// root password was in use.
 func (t *trace) suspectRootIfStolen(ctx context.Context, c *client.Client, passwordRecord iam.Mark) error {
 	// Root's login name and password are part of each gateway's configuration.
 	gateways, err := c.RunningGateways(ctx)
@@ -110,7 +120,9 @@ func (t *trace) suspectRootIfStolen(ctx context.Context, c *client.Client, passw
 	}
 	hasStolenRoot := func(gateway *ompb.AnnounceGateway) bool { return gateway.RootName == t.stolenName }
 	t.rootIsStolen = slices.ContainsFunc(gateways, hasStolenRoot)
-	if !t.rootIsStolen {
+	isStoredKey := t.keyOwners[t.stolenName] != "" // root's additional keys do not reveal its password
+	wasLoginName := t.stoodForRoot && !isStoredKey
+	if !t.rootIsStolen && !wasLoginName {
 		return nil
 	}
 
@@ -231,6 +243,9 @@ func (t *trace) addKeys(doc client.IAMDocument) {
 
 	if userName == t.stolenName {
 		t.stolenUserID = user.stableID // identifies the user even after a renaming
+		if user.isRoot() {
+			t.stoodForRoot = true
+		}
 
 		// The user's name has been a suspect since newTrace, so only the other keys need adding.
 		for _, key := range doc.Keys {
