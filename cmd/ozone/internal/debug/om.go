@@ -36,7 +36,7 @@ The tables are ` + strings.Join(names, ", ") + `.
 
   ozone admin om backup /backups
   ozone debug om /backups buckets
-  ozone debug om /backups keys | jq 'select(.row.size > "1000000")'`,
+  ozone debug om /backups keys | jq 'select((.row.size // 0 | tonumber) > 1000000)'`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			i := slices.Index(names, args[1])
 			if i < 0 {
