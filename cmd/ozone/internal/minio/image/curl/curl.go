@@ -224,17 +224,35 @@ func (o *options) write(resp *http.Response, out io.Writer) error {
 		defer func() { _ = file.Close() }()
 		out = file
 	}
+	output := &checkedWriter{to: out}
 	if o.head || o.include {
-		fmt.Fprintf(out, "%s %s\r\n", resp.Proto, resp.Status)
-		_ = resp.Header.Write(out) // best effort, like the lines around it
-		fmt.Fprint(out, "\r\n")
+		fmt.Fprintf(output, "%s %s\r\n", resp.Proto, resp.Status)
+		_ = resp.Header.Write(output) // output.err is checked below
+		fmt.Fprint(output, "\r\n")
 	}
 
-	// io.Copy does not say which side has failed, so any error counts as a failure to receive.
-	if _, err := io.Copy(out, resp.Body); err != nil {
+	_, err := io.Copy(output, resp.Body)
+	if output.err != nil {
+		return failure{exitWrite, output.err}
+	}
+	if err != nil {
 		return failure{exitReceive, err}
 	}
 	return nil
+}
+
+// checkedWriter remembers a failed write, because io.Copy does not say which side has failed.
+type checkedWriter struct {
+	to  io.Writer
+	err error
+}
+
+func (w *checkedWriter) Write(p []byte) (int, error) {
+	n, err := w.to.Write(p)
+	if err != nil {
+		w.err = err
+	}
+	return n, err
 }
 
 func (o *options) writeStatus(out io.Writer, status int) {

@@ -65,3 +65,15 @@ func TestCurl(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedWriteHasItsExitCode(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	_, closed := io.Pipe()
+	_ = closed.Close()
+	for _, args := range [][]string{{server.URL}, {"-I", server.URL}} {
+		if code := Main(t.Context(), args, closed, io.Discard); code != exitWrite {
+			t.Errorf("curl %v: got the exit code %d, want %d", args, code, exitWrite)
+		}
+	}
+}
