@@ -173,12 +173,14 @@ func withStore(ctx context.Context, s *cli.Session, use func(store backup.Store,
 	if err != nil {
 		return err
 	}
-	closeProbeErr := closeProbe() // reported below, together with any failure to create the client
+	if err := closeProbe(); err != nil {
+		return err
+	}
 
 	// A backup must talk to each om individually, which an ordinary connection cannot do. So build our own client.
 	network := rpc.ClientOptions{Key: key}
 	om, err := omclient.New(addresses, omclient.Options{RPC: network})
-	if err := errors.Join(err, closeProbeErr); err != nil {
+	if err != nil {
 		return err
 	}
 	datanodes := dnclient.NewPool(dnclient.Options{RPC: network})
