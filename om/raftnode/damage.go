@@ -128,10 +128,13 @@ func QuarantineState(dir string, why error, now time.Time) (_ string, err error)
 	if err := checkFreeSpace(dir); err != nil {
 		return "", err
 	}
-	if old, err := DamagedDirs(dir); err != nil || len(old) >= maxDamaged {
-		return "", errors.Join(err,
-			fmt.Errorf("%s already has %d directories %s*: the disk seems to fail; check it, then delete them",
-				dir, len(old), damagedPrefix))
+	old, err := DamagedDirs(dir)
+	if err != nil {
+		return "", err
+	}
+	if len(old) >= maxDamaged {
+		return "", fmt.Errorf("%s already has %d directories %s*: the disk seems to fail; check it, then delete them",
+			dir, len(old), damagedPrefix)
 	}
 	aside := filepath.Join(dir, damagedPrefix+now.UTC().Format("20060102T150405.000Z"))
 	if err := os.Mkdir(aside, 0o750); err != nil {

@@ -142,3 +142,14 @@ func TestSetAsideHasALimit(t *testing.T) {
 		t.Errorf("refused, and moved all the same: %v", err)
 	}
 }
+
+func TestFailedSearchForQuarantinedStatesDoesNotBlameTheDisk(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "[") // a malformed pattern makes DamagedDirs fail
+	if err := os.Mkdir(dir, 0o750); err != nil {
+		t.Fatal(err)
+	}
+	_, err := QuarantineState(dir, ErrDamaged, time.Now())
+	if strings.Contains(fmt.Sprint(err), "the disk seems to fail") {
+		t.Errorf("got the error %q, want none that blames the disk", err)
+	}
+}
