@@ -13,6 +13,9 @@ const (
 
 // HasRetiredField reports whether an earlier version has made the request, and this version cannot apply it with the
 // same result.
+//
+// A release that retires another field must also change the file name in raftnode's journalCheckedFile. Otherwise the
+// marker of an earlier release skips the check, and a lost table cannot be rebuilt until the journal's next base.
 func (r *Request) HasRetiredField() bool {
 	if change := r.GetChangeIam(); change != nil {
 		return hasUnknownField(change, revokedField)
