@@ -320,7 +320,8 @@ func (b *s3Bucket) strengthenGovernanceLock(ctx context.Context, v version, unti
 	if err == nil {
 		return nil
 	}
-	if !isRefusal(err) { // an outage says nothing about the privilege
+	isUnsupported := minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented
+	if !isRefusal(err) && !isUnsupported { // an outage says nothing about the privilege
 		return err
 	}
 

@@ -27,7 +27,7 @@ func (b governedBucket) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestGovernanceLockSufficesOnlyIfTheBypassIsRefused(t *testing.T) {
-	for status, wantError := range map[int]bool{200: false, 400: false, 403: false, 503: true} {
+	for status, wantError := range map[int]bool{200: false, 400: false, 403: false, 501: false, 503: true} {
 		b, err := openBucket(Options{Address: "http://key:secret@host/bucket", Transport: governedBucket{status}})
 		must(t, err)
 		err = b.lock(t.Context(), version{name: "file", id: "1"}, time.Now().Add(time.Hour))
