@@ -96,7 +96,7 @@ func (w *Writer) storeBlocksOfFullPoint(ctx context.Context, thisRound round, po
 	if err != nil {
 		return nil, nil, err
 	}
-	retired := w.retire(blocks, now, purged)
+	retired := w.choosePacksToRetire(blocks, now, purged)
 
 	lost, err = w.sendBlocks(ctx, thisRound, point, blocks, retired)
 	if err != nil {
@@ -188,12 +188,10 @@ func (w *Writer) completeFullPoint(ctx context.Context, file *backuppb.Point, th
 	return nil
 }
 
-// commit writes the file that completes a restore point, whose data files have been uploaded already.
-//
-// The point is worthless if the repository has been swapped or rolled back, and has lost files that the point needs. So
-// commit looks for those files, in two batches.
+// commit writes the file that completes a restore point, whose data files have been uploaded already. It fails if
+// files that the point needs have vanished, as happens when the repository is swapped or rolled back.
 func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) error {
-	// Look for the previous point. This call also queues the new data files for the next check.
+	// CheckEarlierWrites looks for the files written before its previous call. Here, that covers the previous point.
 	if err := w.repo.CheckEarlierWrites(ctx); err != nil {
 		return err
 	}
@@ -203,7 +201,7 @@ func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) 
 	if err := w.writeOwnPoint(ctx, point, file); err != nil {
 		return err
 	}
-	// Look for the data files only now, so that a rollback just before the write is noticed too.
+	// This call covers the new data files. It comes last, so that a rollback just before the write is noticed too.
 	return w.repo.CheckEarlierWrites(ctx)
 }
 

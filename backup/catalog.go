@@ -17,8 +17,8 @@ const (
 	packSize = 3 * (pieceSize + 32<<10)
 	// checksumUnit is the number of bytes that one checksum of a datanode covers.
 	checksumUnit = 256 << 10
-	// runPieces limits a run, so that a piece is found quickly.
-	runPieces = 256
+	// maxPiecesPerRun limits a run, so that a piece is found quickly.
+	maxPiecesPerRun = 256
 )
 
 // piece is a part of a block. If the block has several checksum units, each of its pieces is stored
@@ -42,12 +42,14 @@ func (p piece) sumsLength() uint64 {
 
 func (p piece) storedSize() uint64 { return p.sumsLength() + p.length() }
 
-// appendPiece adds a piece at the end of a pack. The pieces must come in order. count is how many the pack has already.
+// appendPiece records in a pack's index that the piece p of a block comes next in the pack file. count is the number of
+// pieces before it. Pieces must be appended in order, because each block id (p.local) is stored as the difference from
+// the previous one.
 func appendPiece(pack *backuppb.Pack, p wanted, count int) {
 	n := len(pack.Runs)
 	sameContainer := n > 0 && pack.Runs[n-1].Container == p.container
 	// A run describes consecutive pieces of one container. It can only be decoded from its start, so it is kept short.
-	if !sameContainer || count%runPieces == 0 {
+	if !sameContainer || count%maxPiecesPerRun == 0 {
 		pack.Runs = append(pack.Runs,
 			&backuppb.Run{Container: p.container, First: p.local, Last: p.local, Offset: pack.Size})
 	}

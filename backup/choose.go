@@ -163,7 +163,7 @@ func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, war
 // stores wrote side by side. The clock is to blame if the points belong to a single history: they are from the same
 // store, or one's store has replaced the other's. The user is given only one reason, so one pair is examined.
 func (s succession) blamesClock(candidates []Point) bool {
-	return sameLineage(candidates[0], candidates[1]) || s.supersedes(candidates[0], candidates[1])
+	return sameLineage(candidates[0], candidates[1]) || s.wasRestoredAfter(candidates[0], candidates[1])
 }
 
 // findEndedRehearsal reports whether two stores have written to the backup only because an operator rehearsed a
@@ -190,9 +190,9 @@ func findEndedRehearsal(candidates, all []Point, limit time.Time) (ofOriginal, o
 
 // candidatesUpTo returns the restore points that a user may mean by "the last point up to limit".
 //
-// A store and its restored copies can share a backup, each with its own series of points (a lineage). The last point of
-// each lineage is a candidate, unless order shows that the youngest store had replaced that point by then. So normally
-// only the youngest store's own point remains.
+// There can be several, because a store and its restored copy can share a backup, each with its own series of points (a
+// lineage). Each lineage offers its last point up to limit. An older store's point is left out if the youngest store
+// had certainly taken over by then.
 func candidatesUpTo(points []Point, order succession, limit time.Time) (candidates []Point) {
 	youngest := youngestLineageUpTo(points, limit)
 	if youngest == nil {
@@ -226,22 +226,22 @@ func youngestLineageUpTo(points []Point, limit time.Time) []Point {
 // old is the old store's last restore point before T, and oldLineage holds all points of that store. ofCopy is any
 // point of the copy. The caller has checked that, by its own clock, the copy was already writing before T.
 func (s succession) rulesOut(ofCopy, old Point, oldLineage []Point) bool {
-	if !s.supersedes(ofCopy, old) { // old did not exist yet when the copy was restored
-		return false
+	if !s.wasRestoredAfter(ofCopy, old) {
+		return false // the old store was still writing after the restore
 	}
 
 	// The points that follow old are dated after T. If one of them already existed when the copy was restored, the old
 	// store's clock puts the restore after T, and the copy's clock puts it before T. We cannot tell which is right.
-	restoredAfterLaterPoint := s.supersedesAnyAfter(ofCopy, oldLineage, old)
-	return !restoredAfterLaterPoint
+	clocksDisagree := s.wasRestoredAfterLaterPoint(ofCopy, oldLineage, old)
+	return !clocksDisagree
 }
 
-// supersedesAnyAfter reports whether young supersedes any of the restore points that follow old in oldLineage. Points
-// with a date in the future are ignored, as in lastUpTo.
-func (s succession) supersedesAnyAfter(young Point, oldLineage []Point, old Point) bool {
+// wasRestoredAfterLaterPoint reports whether the store that wrote young was restored after any of the points that
+// follow old in oldLineage. Points with a date in the future are ignored, as in lastUpTo.
+func (s succession) wasRestoredAfterLaterPoint(young Point, oldLineage []Point, old Point) bool {
 	return slices.ContainsFunc(oldLineage, func(point Point) bool {
 		follows := point.serial > old.serial && !point.InFuture()
-		return follows && s.supersedes(young, point)
+		return follows && s.wasRestoredAfter(young, point)
 	})
 }
 

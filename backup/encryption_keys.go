@@ -97,10 +97,10 @@ type keySearch struct {
 // checkKeys fails if the backup lacks an encryption key that an existing object needs, or that a gateway would use for
 // a new object.
 //
-// current identifies the last full backup and its increments. While it stays the same, objects that an earlier call has
-// tested are skipped.
+// current is the chain of restore points (a full backup and its increments) that is being written.
 func (s *Service) checkKeys(ctx context.Context, current chain) error {
-	if time.Now().Before(s.keys.retryAt) { // a recent search has found a key missing, and that result still stands
+	// Searching the objects is expensive. Once a key is found missing, repeat that error until it is time to retry.
+	if time.Now().Before(s.keys.retryAt) {
 		return s.keys.missing
 	}
 	if err := s.searchForMissingKeys(ctx, current); err != nil {

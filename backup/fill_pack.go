@@ -19,7 +19,7 @@ import (
 // the pack's table of contents. The content itself is then in buffer[:pack.Size].
 func (s *sending) fill(ctx context.Context, plan []wanted, buffer []byte) *backuppb.Pack {
 	slots := divideIntoSlots(buffer, plan) // slots[i] is the part of buffer for plan[i]
-	s.readPlan(ctx, plan, slots)
+	s.readPackContent(ctx, plan, slots)
 
 	// Unreadable pieces have left gaps in buffer. Move the other pieces together, and list them in the pack.
 	pack := &backuppb.Pack{Name: newName(packsFolder, s.point)}
@@ -56,9 +56,9 @@ func dropSpareCapacity(pack *backuppb.Pack) {
 	}
 }
 
-// readPlan reads the content of one pack file from the store, with several goroutines. It reads the piece plan[i] into
-// slots[i], or sets that slot to nil if the piece is unreadable.
-func (s *sending) readPlan(ctx context.Context, plan []wanted, slots [][]byte) {
+// readPackContent reads the content of one pack file from the store, with several goroutines. It reads the piece
+// plan[i] into slots[i], or sets that slot to nil if the piece is unreadable.
+func (s *sending) readPackContent(ctx context.Context, plan []wanted, slots [][]byte) {
 	// Several packs are in progress, each of which is first read and then uploaded. Reading one pack at a time staggers
 	// them, so that the upload of one overlaps with the reading of the next.
 	s.filling.Lock()

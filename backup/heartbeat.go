@@ -110,9 +110,9 @@ func (h *heartbeat) remove(ctx context.Context) {
 // progressWatch has the time at which a restored store first saw each progress file, by repository and name.
 type progressWatch map[string]map[string]time.Time
 
-// timeUntilAbandoned returns how long to wait until the writer of a repository counts as stopped. A busy writer keeps
-// adding progress files, so the newest one must reach the age heartbeatSilence. A file's age counts from the call that
-// first saw it.
+// timeUntilAbandoned returns how much longer to wait until the writer of a repository counts as stopped. A busy writer
+// keeps adding progress files, so it counts as stopped once no new file has appeared for heartbeatSilence. To measure
+// that, w remembers between calls when it first saw each file.
 func (w progressWatch) timeUntilAbandoned(ctx context.Context, repo *backend.Backend) (left time.Duration, _ error) {
 	files, err := repo.List(ctx, progressFolder)
 	if err != nil {

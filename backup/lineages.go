@@ -109,8 +109,8 @@ func readSuccession(ctx context.Context, repo *backend.Backend, points []Point) 
 	return order, nil
 }
 
-// supersedes reports whether the restore point old already existed when the store that wrote young was restored.
-func (s succession) supersedes(young, old Point) bool {
+// wasRestoredAfter reports whether the restore point old already existed when the store that wrote young was restored.
+func (s succession) wasRestoredAfter(young, old Point) bool {
 	lastSerial, known := s[young.lineageID()][old.lineageID()]
 	return known && old.serial <= lastSerial
 }
@@ -208,9 +208,8 @@ func (s *Service) answerInquiries(ctx context.Context) {
 		if err := s.checkOriginalSilent(ctx, state.Restore, progress); err != nil {
 			answer.Objection = err.Error()
 		}
-		// Despite its name, GetBackupState also delivers the answer. If it fails, the next poll finds the question
-		// still open.
-		_, _ = s.store.Client.BackupState(ctx, &ompb.GetBackupState{Inquiry: answer})
+		pollWithAnswer := &ompb.GetBackupState{Inquiry: answer}
+		_, _ = s.store.Client.BackupState(ctx, pollWithAnswer) // after an error, the next poll finds the question open
 	}
 }
 
@@ -277,8 +276,9 @@ func checkUnchangedSinceRestore(ctx context.Context, repo *backend.Backend, rest
 	return lastPoints, nil
 }
 
-// checkNoNewPoints returns the last restore point of each store that has written to repo. It fails if one of them is
-// not in lastAtRestore, the names of the points that were the last ones when this store was restored.
+// checkNoNewPoints fails if the backup has gained restore points since this store was restored from it, which suggests
+// that the original store has kept running. Otherwise it returns the last point of each store that has written to repo.
+// lastAtRestore names the last points as they were at the time of the restore.
 func checkNoNewPoints(ctx context.Context, repo *backend.Backend, lastAtRestore []string) ([]Point, error) {
 	all, err := Points(ctx, repo)
 	if err != nil {

@@ -44,14 +44,16 @@ func readPoint(ctx context.Context, repo *backend.Backend, name string, size int
 	return point, err
 }
 
-// decodePoint decodes the file of a point one protobuf field at a time. Each pack is one field, so withoutBlocks can
-// drop the list of a pack's blocks (Runs) at once, and the lists of a whole store are never in memory together.
-func decodePoint(in *bufio.Reader, d detail) (*backuppb.Point, error) {
-	p := &backuppb.Point{}
+// decodePoint decodes the file of a restore point.
+//
+// It reads one protobuf field at a time, and each pack is one field. If wanted is withoutBlocks, a pack's list of
+// blocks (Runs) is dropped as soon as it is decoded. That way the lists of a whole store are never in memory together.
+func decodePoint(in *bufio.Reader, wanted detail) (*backuppb.Point, error) {
+	point := &backuppb.Point{}
 	var field bytes.Buffer
 	for {
 		if _, err := in.Peek(1); err == io.EOF {
-			return p, nil
+			return point, nil
 		} else if err != nil {
 			return nil, err
 		}
@@ -59,11 +61,11 @@ func decodePoint(in *bufio.Reader, d detail) (*backuppb.Point, error) {
 		if err := copyField(&field, in); err != nil {
 			return nil, err
 		}
-		if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(field.Bytes(), p); err != nil {
+		if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(field.Bytes(), point); err != nil {
 			return nil, err
 		}
-		if d == withoutBlocks && len(p.Packs) > 0 {
-			p.Packs[len(p.Packs)-1].Runs = nil
+		if wanted == withoutBlocks && len(point.Packs) > 0 {
+			point.Packs[len(point.Packs)-1].Runs = nil
 		}
 	}
 }

@@ -94,8 +94,8 @@ func comparePoints(a, b Point) int {
 // IsBase reports whether the point begins a chain.
 func (p Point) IsBase() bool { return p.number == 0 }
 
-// Recovery returns when the store that made the point had been restored or recovered, or the zero time.
-func (p Point) Recovery() time.Time {
+// StoreRestoredAt returns when the store that made the point had been restored or recovered, or the zero time.
+func (p Point) StoreRestoredAt() time.Time {
 	if p.chain.recovery == 0 {
 		return time.Time{}
 	}

@@ -18,15 +18,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// tinyPacks is how many packs of less than a megabyte there must be before they are joined.
-const tinyPacks = 16
+// minTinyPacksToMerge is how many packs of less than a megabyte there must be before they are joined.
+const minTinyPacksToMerge = 16
 
-// retire returns the pack files that the next full restore point stops using, so that they can be deleted later. The
-// live blocks of a retired pack are uploaded again from the store. retire also updates DeadSinceNs in the packs that
-// hold deleted (dead) blocks.
+// choosePacksToRetire returns the pack files that the next full restore point stops using, so that they can be deleted
+// later. The live blocks of a retired pack are uploaded again from the store. The function also updates DeadSinceNs in
+// the packs that hold deleted (dead) blocks.
 //
 // pages lists all live blocks. purged says that a user has purged data since the last full restore point.
-func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
+func (w *Writer) choosePacksToRetire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
 	liveBytes := w.catalog.liveBytes(pages)
 	const tinyPacksPerFullPack = 24 // a full pack usually has 24 MiB, so tiny means less than 1 MiB
 	tinySize := w.packSize / tinyPacksPerFullPack
@@ -46,15 +46,14 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 		case liveBytes[pack] == 0:
 			retired[pack] = true
 		case w.lastRoundFailed:
-			// The round may have failed because the store could not read a block for uploading it again. This pack
-			// could have the only copy, so keep it.
+			// The failure may mean that the store can no longer read some block. This pack could have the only copy.
 			continue
 		case !isMostlyLive(pack, liveBytes[pack]):
 			retired[pack] = true // wastes too much space
-		case pack.Size < tinySize && tinyCount >= tinyPacks:
+		case pack.Size < tinySize && tinyCount >= minTinyPacksToMerge:
 			retired[pack] = true // there are enough tiny packs to merge them
 		case pack.DeadSinceNs != 0 && now.Sub(time.Unix(0, pack.DeadSinceNs)) > w.keep:
-			retired[pack] = true // deleted data must not stay in the backup forever
+			retired[pack] = true // it has held deleted data for longer than the backup's retention period
 		}
 	}
 	return retired
@@ -63,7 +62,7 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 // isMostlyLive reports whether more than two thirds of a pack file are still needed.
 func isMostlyLive(pack *backuppb.Pack, liveBytes uint64) bool { return 3*liveBytes > 2*pack.Size }
 
-// noteDeadData records since when a pack file has held deleted data. Writer.retire replaces the pack one retention
+// noteDeadData records since when a pack file has held deleted data. The backup replaces the pack one retention
 // period after that date.
 func noteDeadData(pack *backuppb.Pack, now time.Time, purged bool) {
 	if purged {
@@ -315,10 +314,11 @@ func expiredPoints(points []Point, now time.Time, waited, keep time.Duration) []
 func (c *check) pruneChains(ctx context.Context, points []Point, cutoff Point) ([]Point, error) {
 	needed := map[chain]bool{c.lastPoint.chain: true}
 	for _, point := range points {
-		// Points are sorted by store first, so a recent point of an older store can sort before cutoff. Keep such a
-		// point too, unless its date lies in the future, which is certainly wrong and says nothing about its age.
-		hasLaterDate := point.Time.After(cutoff.Time) && !point.InFuture()
-		if comparePoints(point, cutoff) >= 0 || hasLaterDate {
+		// Order and date can disagree: after a restore, all points of the original store sort before those of the
+		// restored store, however recent they are.
+		sortsAtOrAfterCutoff := comparePoints(point, cutoff) >= 0
+		hasLaterDate := point.Time.After(cutoff.Time) && !point.InFuture() // a date in the future is wrong
+		if sortsAtOrAfterCutoff || hasLaterDate {
 			needed[point.chain] = true
 		}
 	}

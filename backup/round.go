@@ -49,7 +49,7 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 		w.publishPacks()
 	}()
 
-	// Get om's state. After a restore, this waits until om has found out whether the store lacks blocks.
+	// If the store has just been restored, om first needs time to find out whether any blocks are missing.
 	state, err := w.awaitState(ctx)
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	if err := w.backUpChanges(ctx, round{state, acceptLost}); err != nil {
 		return err
 	}
-	return w.checkComplete() // the caller must learn of it if the newest point omits blocks
+	return w.checkComplete() // a point that omits blocks is saved, but still reported as an error
 }
 
 // backUpChanges fetches the store's changes from om, and writes them to the repository as a new restore point. If the
@@ -229,7 +229,8 @@ func (w *Writer) fetch(ctx context.Context) (header ombackup.Header, stream io.R
 
 	// If a bucket is no longer excluded, its old blocks must be backed up, and an increment does not list them.
 	gotIncrement := stream != nil && isIncremental(header)
-	if gotIncrement && header.Excluded != w.header.Excluded {
+	exclusionsChanged := header.Excluded != w.header.Excluded
+	if gotIncrement && exclusionsChanged {
 		_, _ = io.Copy(io.Discard, stream) // so that om frees its file
 		_ = stream.Close()
 		w.forceFullPoint() // clears w.header, so the second call gets a full backup and does not recurse

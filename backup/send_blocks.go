@@ -55,7 +55,9 @@ func (c *Catalog) lacking(pages iter.Seq[ombackup.BlockPage], retired map[*backu
 	return func(yield func(wanted) bool) {
 		for page := range pages {
 			blocks := page.Blocks()
-			present := c.presentPieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local, retired)
+			firstBlockID := blocks[0].Local // Local is a block's id within its container
+			lastBlockID := blocks[len(blocks)-1].Local
+			present := c.presentPieces(page.Container, firstBlockID, lastBlockID, retired)
 			for _, block := range blocks {
 				for i := range pieceCount(block.Length) {
 					needed := piece{container: page.Container, local: block.Local, blockLength: block.Length, number: i}

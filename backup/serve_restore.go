@@ -82,7 +82,7 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 // restore, and while the store has lost blocks.
 func (s *Service) serveWhenNeeded(ctx context.Context) {
 	// After a start, callers wait until the backup is served or turns out not to be needed. Never leave them hanging.
-	defer s.releaseWaiters()
+	defer s.endStartupAndUnblockReads()
 	if s.cfg.From == "" { // no backup is configured
 		return
 	}
@@ -104,7 +104,7 @@ func (s *Service) serveWhenNeeded(ctx context.Context) {
 			untilNextPoll = 0                 // om should learn of a failure at once
 
 		default: // normal operation, with no restore to wait for
-			s.releaseWaiters()
+			s.endStartupAndUnblockReads()
 			if state.Lacking {
 				s.serveMissing(ctx, state)
 			}
@@ -113,8 +113,8 @@ func (s *Service) serveWhenNeeded(ctx context.Context) {
 	}
 }
 
-// releaseWaiters wakes the callers of Read and AwaitStartup that wait for the backup to be served.
-func (s *Service) releaseWaiters() {
+// endStartupAndUnblockReads wakes the callers of Read and AwaitStartup that wait for the backup to be served.
+func (s *Service) endStartupAndUnblockReads() {
 	s.unblockReads()
 	s.endStartup()
 }
@@ -204,7 +204,7 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo) er
 	node, err := s.openPoint(ctx, restored) // node serves the point's blocks as if it were a datanode
 	stopAdvertising()
 	if err != nil {
-		s.releaseWaiters() // ends the startup and wakes the waiting reads, which would block closeServer
+		s.endStartupAndUnblockReads() // waiting reads would block closeServer
 		closeServer()
 		return err
 	}

@@ -361,8 +361,9 @@ func (s *Service) openWriter(ctx context.Context) (*Writer, error) {
 	if w := s.writer.Load(); w != nil {
 		return w, nil
 	}
-	create := !backend.IsFolder(s.cfg.To) // an empty folder may be the mount point of a missing disk
-	repo, err := OpenForWriting(ctx, s.cfg.BackendOptions(s.cfg.To), create)
+	// Never start a new repository in a local folder, which may be empty only because its disk is not mounted.
+	createIfMissing := !backend.IsFolder(s.cfg.To)
+	repo, err := OpenForWriting(ctx, s.cfg.BackendOptions(s.cfg.To), createIfMissing)
 	if err != nil {
 		return nil, err
 	}

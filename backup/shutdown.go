@@ -59,10 +59,9 @@ func (s *Service) awaitFinalPoint(ctx context.Context) error {
 		return other.backupError() // the next point of that gateway includes our changes, unless its backups fail
 	}
 
-	err := <-s.finished // the result of our final backup round
-	pointWasMade := err == nil || errors.Is(err, errAfterFinalPoint)
-	// errAfterFinalPoint reports a problem with the encryption keys of a finished point, and has its own wording.
-	if pointWasMade {
+	err := <-s.finished                                      // the result of our final backup round
+	onlyKeyCheckFailed := errors.Is(err, errAfterFinalPoint) // the point itself was made
+	if err == nil || onlyKeyCheckFailed {
 		return err
 	}
 	return fmt.Errorf("the final restore point has failed, so the backup may lack the last changes: %w",

@@ -152,8 +152,7 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 		return verdict, err
 	}
 
-	// The backup writes only one file for each number in a chain of points. So an unreadable file beside a readable one
-	// with the same number is foreign, and is only reported as junk. Any other unreadable point counts as broken below.
+	// An unreadable file is either a broken point, or junk that somebody else has put there. Set the junk aside.
 	readable, unreadable, err := SeparateUnreadable(ctx, repo, points)
 	if err != nil {
 		return verdict, err
@@ -208,7 +207,7 @@ func (v *verifier) verifyChain(ctx context.Context, points []Point, last Point) 
 	} else if err != nil {
 		return 0, err
 	}
-	if loaded == nil {
+	if loaded == nil { // not even the first point could be loaded
 		return 0, nil
 	}
 

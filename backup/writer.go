@@ -267,7 +267,7 @@ func (s Store) loadNewestAsOwner(ctx context.Context, repo *backend.Backend, poi
 
 	// A restored copy keeps the cluster id, but gets a higher recovery number, which is the timestamp of the restore.
 	if newest.chain.recovery > state.Recovery {
-		restoredOn := newest.Recovery().UTC().Format(time.RFC3339)
+		restoredOn := newest.StoreRestoredAt().UTC().Format(time.RFC3339)
 		return nil, fmt.Errorf("%s %w: a copy of this one that was restored on %s, and resumed. Stop this store, "+
 			"or give it an empty backup repository", repo, errOtherWriter, restoredOn)
 	}

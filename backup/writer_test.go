@@ -139,7 +139,7 @@ func TestANeededPackIsNotRetiredAfterAFailure(t *testing.T) {
 		w := &Writer{catalog: NewCatalog(nil), packSize: packSize, lastRoundFailed: true}
 		addLacking(w.catalog, listOf(t, 5, func(int) uint64 { return 1 }), func(piece, *backuppb.Pack) {})
 		left := listOf(t, 5, func(i int) uint64 { return map[int]uint64{needed: 1}[i] })
-		if w.retire(left, time.Now(), true)[w.catalog.packs[0]] {
+		if w.choosePacksToRetire(left, time.Now(), true)[w.catalog.packs[0]] {
 			t.Errorf("the pack with block %d is retired", needed)
 		}
 	}

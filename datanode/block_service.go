@@ -118,7 +118,8 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 	var damage, mended string
 	if req.GetInspect() != dnpb.ListBlocksRequest_NONE {
 		var err error
-		damage, mended, err = s.store.Inspect(ctx, logOf(req), req.Inspect == dnpb.ListBlocksRequest_RECORDS)
+		withRecords := req.Inspect == dnpb.ListBlocksRequest_RECORDS
+		damage, mended, err = s.store.Inspect(ctx, logOf(req), withRecords)
 		if err != nil {
 			return nil, err
 		}

@@ -55,7 +55,7 @@ func (g *guard) addKeys(keys []*dnpb.TokenKey) {
 // from om and waits up to keyTimeout. If the key does not arrive, the error is
 // ozerr.Unavailable, because another replica may know it.
 func (g *guard) allow(ctx context.Context, token []byte, use blocktoken.Use) error {
-	if g == nil {
+	if g == nil { // security is off, so there are no tokens to verify
 		return nil
 	}
 	var timer <-chan time.Time // starts when the key is first missed

@@ -56,8 +56,8 @@ func (c *comparison) addCreated(log store.LogID) {
 	c.newLogs = append(c.newLogs, log)
 }
 
-// noResponse records that an om did not answer a heartbeat.
-func (c *comparison) noResponse() {
+// startOverIfNoOMAnswers asks for all replicas to be compared again if no om answers heartbeats.
+func (c *comparison) startOverIfNoOMAnswers() {
 	lostAllOMs := !c.s.connected() // they may come back with other metadata
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -127,9 +127,8 @@ func (l *link) run(ctx context.Context) {
 			hasWarned = true
 			l.s.log.Warn().Err(err).Msg("no answer from the metadata server that this datanode can use")
 		}
-		// If all oms are gone, they may return with other metadata. Tell the task that compares our replicas with om's
-		// block lists, which must then start over.
-		l.s.comparison.noResponse()
+		// The oms may return with other metadata, so our replicas must be compared with their block lists again.
+		l.s.comparison.startOverIfNoOMAnswers()
 		ticks.Sleep(ctx, retryDelay)
 	}
 }
@@ -239,8 +238,8 @@ func (l *link) followOrReject(ctx context.Context, response *dnpb.HeartbeatRespo
 	}
 
 	l.setForeignErr(err)
-	if l.s.cfg.Cluster == nil {
-		// The only om is the one in this process. No other will ever answer, so the datanode stops.
+	if hasOnlyInProcessOM := l.s.cfg.Cluster == nil; hasOnlyInProcessOM {
+		// No other om will ever answer, so the datanode stops.
 		l.s.fail(err)
 	}
 	return err
@@ -366,8 +365,9 @@ func (s *Server) addStatus(hb *dnpb.Heartbeat) {
 // space returns the space of the disks that work.
 func (s *Server) space(disks []*dnpb.Disk) (capacity, used, remaining uint64) {
 	var space dnpb.Space
-	machine := cmp.Or(s.bootID, s.id.node)
-	space.Add(machine, disks) // counts a file system once, even if several directories are on it
+	// Add counts a file system that several disks share only once, provided that it gets some id for their machine.
+	machineID := cmp.Or(s.bootID, s.id.node)
+	space.Add(machineID, disks)
 	for _, d := range disks {
 		if !d.Failed {
 			used += d.Used

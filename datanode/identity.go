@@ -32,12 +32,12 @@ import (
 //	new          created by the operator in such a directory, to use it as a new one
 //	*.copy       see copySuffix
 const (
-	lockFile    = "lock"
-	versionFile = "version"
-	nodeFile    = "datanode.id"
-	clusterFile = "cluster.id"
-	dirsFile    = "directories"
-	newFile     = "new"
+	lockFile        = "lock"
+	versionFile     = "version"
+	nodeFile        = "datanode.id"
+	clusterFile     = "cluster.id"
+	dirsFile        = "directories"
+	declaredNewFile = "new"
 
 	maxIDFile = 64 << 10
 )
@@ -205,7 +205,8 @@ func within(timeout time.Duration, dir string, f func() error) error {
 	}
 }
 
-// knownDirs returns the directories that were in use, as recorded in the current ones.
+// knownDirs returns the data directories that this datanode has used before. Each directory keeps a list of them in
+// its dirsFile, and the result is the union of those lists.
 func (id *identity) knownDirs() (map[string]bool, error) {
 	all := map[string]bool{}
 	for _, dir := range id.dirs {
@@ -234,14 +235,14 @@ func (id *identity) excludeMissing(fresh []string, known map[string]bool) (reall
 		}
 		id.dirs = slices.DeleteFunc(id.dirs, func(d string) bool { return d == dir })
 		id.exclude(dir, fmt.Errorf("%s is empty, but it had blocks: "+
-			"is its disk mounted? To use it as a new directory, create an empty file %q in it", dir, newFile))
+			"is its disk mounted? To use it as a new directory, create an empty file %q in it", dir, declaredNewFile))
 	}
 	return reallyNew, nil
 }
 
-// isDeclaredNew reports whether an operator has created newFile in dir, to allow its use as a new directory.
+// isDeclaredNew reports whether an operator has created declaredNewFile in dir, to allow its use as a new directory.
 func (id *identity) isDeclaredNew(dir string) (bool, error) {
-	f, err := id.fs.Open(path.Join(dir, newFile))
+	f, err := id.fs.Open(path.Join(dir, declaredNewFile))
 	if isNotExist(err) {
 		return false, nil
 	} else if err != nil {
@@ -360,9 +361,10 @@ func (id *identity) initialize(newDirs []string, usedBefore map[string]bool) err
 		id.restoreIDFileCopies(dir)
 	}
 
-	// An operator creates newFile to allow the reuse of an emptied directory. That permission is good only once.
+	// An operator creates declaredNewFile to allow the reuse of an emptied directory. That permission is good only
+	// once.
 	for _, dir := range newDirs {
-		if err := id.fs.Remove(path.Join(dir, newFile)); err != nil && !isNotExist(err) {
+		if err := id.fs.Remove(path.Join(dir, declaredNewFile)); err != nil && !isNotExist(err) {
 			return err
 		}
 	}

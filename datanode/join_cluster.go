@@ -27,7 +27,7 @@ func (s *Server) tryFollowOM(ctx context.Context, om *link, response *dnpb.Heart
 	if omCluster == "" { // the om names no cluster, so there is nothing to compare
 		return nil
 	}
-	ownCluster, err := s.joinCluster(ctx, omCluster, response.GetRecovery()) // changes nothing if we have joined before
+	ownCluster, err := s.joinClusterIfNew(ctx, omCluster, response.GetRecovery())
 	if err != nil {
 		return err
 	}
@@ -65,12 +65,12 @@ func (s *Server) agreeOnRecovery(om *link, response *dnpb.HeartbeatResponse) err
 // followedRecovery returns the recovery number that an om must have for this datanode to obey it.
 func (s *Server) followedRecovery() uint64 { return s.latestOM.get().recovery }
 
-// joinCluster makes a new datanode join the cluster that an om has offered in its response. recovery identifies the
-// last restore of that cluster's metadata, and is recorded along with the cluster's id.
+// joinClusterIfNew makes a new datanode join the cluster that an om has offered in its response. recovery identifies
+// the last restore of that cluster's metadata, and is recorded along with the cluster's id.
 //
 // The result is the id of the cluster that the datanode should follow. If it differs from offered, nothing was
 // recorded, and the caller must ignore that om.
-func (s *Server) joinCluster(ctx context.Context, offered string, recovery uint64) (string, error) {
+func (s *Server) joinClusterIfNew(ctx context.Context, offered string, recovery uint64) (string, error) {
 	if joined := s.joinedCluster(); joined != "" {
 		return joined, nil
 	}

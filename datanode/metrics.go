@@ -14,15 +14,15 @@ import (
 type metrics struct {
 	registry *prometheus.Registry
 
-	ops     *prometheus.CounterVec   // op, code
-	bytes   *prometheus.CounterVec   // op
-	latency *prometheus.HistogramVec // op
-	syncs   prometheus.Histogram     // seconds
-	group   prometheus.Histogram     // commits in one sync
-	orders  *prometheus.CounterVec   // code
-	checks  *prometheus.CounterVec   // dir, result
-	bad     prometheus.Counter       // blocks
-	copied  prometheus.Counter       // bytes
+	ops            *prometheus.CounterVec   // op, code
+	bytes          *prometheus.CounterVec   // op
+	latency        *prometheus.HistogramVec // op
+	syncs          prometheus.Histogram     // seconds
+	commitsPerSync prometheus.Histogram     // commits in one sync
+	orders         *prometheus.CounterVec   // code
+	checks         *prometheus.CounterVec   // dir, result
+	badBlocks      prometheus.Counter       // blocks
+	copied         prometheus.Counter       // bytes
 
 	compacted prometheus.Counter // bytes
 
@@ -49,14 +49,14 @@ func newMetrics(s *Server) *metrics {
 			Help: "Time to answer a block request.", Buckets: quick}, []string{"op"}),
 		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: ns, Name: "sync_seconds",
 			Help: "Time of an fdatasync of a container log.", Buckets: quick}),
-		group: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: ns, Name: "sync_commits",
+		commitsPerSync: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: ns, Name: "sync_commits",
 			Help: "Block commits that one fdatasync served.", Buckets: prometheus.ExponentialBuckets(1, 2, 9)}),
 		orders: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: ns, Name: "orders_total",
 			Help: "Orders of the metadata server by result code."}, []string{"code"}),
 		checks: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: ns, Name: "disk_checks_total",
 			Help: "Checks of disks by data directory and result, ok or failed."}, []string{"dir", "result"}),
 	}
-	m.bad = prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: "bad_blocks_total",
+	m.badBlocks = prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: "bad_blocks_total",
 		Help: "Times a stored block was found bad, by the scrubber or a read."})
 	m.copied = prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: "copied_bytes_total",
 		Help: "Block bytes fetched from other datanodes to repair containers."})
@@ -65,8 +65,8 @@ func newMetrics(s *Server) *metrics {
 	m.writes = m.operation("write")
 	m.commits = m.operation("commit")
 	m.reads = m.operation("read")
-	m.registry.MustRegister(m.ops, m.bytes, m.latency, m.syncs, m.group, m.orders, m.checks, m.bad, m.copied,
-		m.compacted, collector{s})
+	m.registry.MustRegister(m.ops, m.bytes, m.latency, m.syncs, m.commitsPerSync, m.orders, m.checks, m.badBlocks,
+		m.copied, m.compacted, collector{s})
 	return m
 }
 
@@ -109,7 +109,7 @@ func (m *metrics) count(op *opMetrics, n int, start time.Time, err error) {
 
 func (m *metrics) synced(took time.Duration, commits int) {
 	m.syncs.Observe(took.Seconds())
-	m.group.Observe(float64(commits))
+	m.commitsPerSync.Observe(float64(commits))
 }
 
 func (m *metrics) ordered(err error) { m.orders.WithLabelValues(codeLabel(err)).Inc() }

@@ -68,21 +68,24 @@ func (w wantedBlock) matches(b store.Block, in dnpb.Shard) bool {
 	return w.Length == b.Length && !crcDiffers
 }
 
-// stillUsed asks om again about blocks that were not found, because they may have been deleted since. It
-// returns the blocks that are still in use, in order.
-func stillUsed(ctx context.Context, leader client.Submitter, id uint64, locals []uint64) (still []uint64, err error) {
-	for _, local := range slices.Sorted(slices.Values(locals)) {
-		page, err := listBlocksAtOM(ctx, leader, id, local-1, 1) // the first block from local on
+// stillUsed returns, in ascending order, those of a container's blocks that om still lists and has not freed. It tells
+// blocks that are really missing from those that were deleted in the meantime.
+func stillUsed(ctx context.Context, leader client.Submitter, container uint64,
+	blockIDs []uint64) (used []uint64, err error) {
+	for _, id := range slices.Sorted(slices.Values(blockIDs)) {
+		// Look up the block with a listing of one entry that starts just before it.
+		after := id - 1
+		page, err := listBlocksAtOM(ctx, leader, container, after, 1 /* limit */)
 		if err != nil {
 			return nil, err
 		}
 		blocks := page.GetBlocks()
-		isListed := len(blocks) > 0 && blocks[0].GetLocal() == local
+		isListed := len(blocks) > 0 && blocks[0].GetLocal() == id
 		if isListed && !blocks[0].GetFreed() {
-			still = append(still, local)
+			used = append(used, id)
 		}
 	}
-	return still, nil
+	return used, nil
 }
 
 // lostError lists the blocks that a repair could read nowhere. Its code is BlockNotFound if the repair has
@@ -133,12 +136,12 @@ func (s *Server) storedBlocks(ctx context.Context, id store.LogID,
 			return nil, err
 		}
 		for _, b := range page.GetBlocks() {
-			local := b.GetLocal()
-			if local > last {
+			blockID := b.GetLocal()
+			if blockID > last {
 				return blocks, nil
 			}
-			blocks[local] = store.Block{Local: local, Length: b.GetLength(), CRC: b.GetCrc32C()}
-			after = local
+			blocks[blockID] = store.Block{Local: blockID, Length: b.GetLength(), CRC: b.GetCrc32C()}
+			after = blockID
 		}
 		if !page.GetTruncated() {
 			return blocks, nil

@@ -110,8 +110,8 @@ func RecoveryOf(dir string) uint64 {
 	return latest.get().recovery
 }
 
-// keepOMState writes the latest state to a file from time to time, and when ctx ends. written is the state that was
-// loaded at the start.
+// keepOMState saves what this datanode knows about the progress of om's metadata, periodically and once more when ctx
+// ends. written is the state that is already on disk.
 func (s *Server) keepOMState(ctx context.Context, written omState) {
 	saveIfChanged := func() {
 		current := s.latestOM.get()

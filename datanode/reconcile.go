@@ -25,10 +25,10 @@ type lister interface {
 }
 
 const (
-	sourceTimeout = 10 * time.Second // for one page of another datanode's list of blocks
-	fetchers      = 4                // concurrent blocks of one container, with the memory of a stripe or 1 MiB each
-	fetchStep     = 1 << 20
-	upkeepHedge   = 2 * time.Second // see client.Config.HedgeAfter; a disk that is only busy gets no further reads
+	sourceTimeout  = 10 * time.Second // for one page of another datanode's list of blocks
+	fetchers       = 4                // concurrent blocks of one container, with the memory of a stripe or 1 MiB each
+	fetchChunkSize = 1 << 20
+	upkeepHedge    = 2 * time.Second // see client.Config.HedgeAfter; a disk that is only busy gets no further reads
 )
 
 // reconcile carries out a ReconcileContainer order.
@@ -65,7 +65,7 @@ func (o *orders) repairLog(ctx context.Context, order *dnpb.ReconcileContainer) 
 	err = o.newReconcile(order, destination).run(ctx)
 
 	namedBlocks := order.GetLocals()
-	if len(namedBlocks) == 0 {
+	if isFullRepair := len(namedBlocks) == 0; isFullRepair {
 		err = o.concludeFullRepair(ctx, order, err)
 	} else if err == nil {
 		o.s.badBlocks.repaired(id.Container, namedBlocks)
@@ -196,8 +196,8 @@ func (r *reconcile) repairBlocks(ctx context.Context) error {
 // reconcileAll reconciles the blocks that the order names. If it names none, or a new log has to be filled, it goes
 // through om's whole list, page by page.
 func (r *reconcile) reconcileAll(ctx context.Context) error {
-	if locals := r.order.GetLocals(); len(locals) > 0 && !r.repair.WritesNewLog() {
-		return r.reconcileNamedBlocks(ctx, slices.Sorted(slices.Values(locals)))
+	if namedBlocks := r.order.GetLocals(); len(namedBlocks) > 0 && !r.repair.WritesNewLog() {
+		return r.reconcileNamedBlocks(ctx, slices.Sorted(slices.Values(namedBlocks)))
 	}
 	for after := uint64(0); after < math.MaxUint64; {
 		page, err := r.list(ctx, after, defaultPageSize)
@@ -213,17 +213,17 @@ func (r *reconcile) reconcileAll(ctx context.Context) error {
 	return nil
 }
 
-// reconcileNamedBlocks reconciles the blocks of the order. They are always verified, because a
-// reader has reported them.
-func (r *reconcile) reconcileNamedBlocks(ctx context.Context, locals []uint64) error {
-	for _, local := range locals {
-		page, err := r.listOne(ctx, local)
+// reconcileNamedBlocks reconciles only the blocks that om's order lists. A reader has reported them as damaged, so
+// their content is always verified.
+func (r *reconcile) reconcileNamedBlocks(ctx context.Context, blockIDs []uint64) error {
+	for _, blockID := range blockIDs {
+		page, err := r.listOne(ctx, blockID)
 		if err != nil {
 			return err
 		}
 		const verify = true
-		// The range (local-1, local] holds only this block.
-		if err := r.reconcilePage(ctx, page, local-1, local, verify); err != nil {
+		// The range (blockID-1, blockID] holds only this block.
+		if err := r.reconcilePage(ctx, page, blockID-1, blockID, verify); err != nil {
 			return err
 		}
 	}
@@ -273,7 +273,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	}
 	for _, block := range unlistedToCopy {
 		_, hasOwnCopy := ownUnlisted[block.Local]
-		workers.Go(func() error { return r.copyUnused(workerCtx, block, hasOwnCopy) })
+		workers.Go(func() error { return r.copyUnlisted(workerCtx, block, hasOwnCopy) })
 	}
 	if err := workers.Wait(); err != nil {
 		return err
@@ -324,7 +324,7 @@ func (r *reconcile) startListedBlocks(ctx context.Context, workers *errgroup.Gro
 		// encoding is the exception: it removes the old replicas, from which clients may still be reading the block.
 		if r.changesEncoding && !isStored {
 			const hasOwnCopy = false
-			workers.Go(func() error { return r.copyUnused(ctx, block, hasOwnCopy) })
+			workers.Go(func() error { return r.copyUnlisted(ctx, block, hasOwnCopy) })
 		}
 	}
 }

@@ -54,16 +54,16 @@ func (r *reconcile) noteTransientError(err error) {
 	r.transientErr = cmp.Or(r.transientErr, err)
 }
 
-// useOwnCopy keeps this datanode's copy of a block, or returns why it cannot. A new log gets a verified copy. A repair
-// in place trusts the block, unless verify is set or an earlier repair could store only parts of it.
-func (r *reconcile) useOwnCopy(ctx context.Context, local uint64, verify bool) error {
+// useOwnCopy keeps this datanode's copy of a block, or returns why it cannot. verify demands that the block is read and
+// checked in any case.
+func (r *reconcile) useOwnCopy(ctx context.Context, blockID uint64, verify bool) error {
 	switch {
 	case r.repair.WritesNewLog():
-		return r.repair.Keep(ctx, local)
-	case verify, r.repair.HasRemains(local):
-		return r.repair.Verify(ctx, local)
+		return r.repair.Keep(ctx, blockID) // verifies the block, and copies it to the new log
+	case verify, r.repair.HasRemains(blockID): // remains: an earlier repair could store only parts of the block
+		return r.repair.Verify(ctx, blockID)
 	}
-	return nil
+	return nil // the block stays where it is, and is trusted
 }
 
 // keepRemains handles a block that cannot be made whole. It saves the parts that are still intact (the remains), and

@@ -52,7 +52,7 @@ func (r *reconcile) fetch(ctx context.Context, block wantedBlock, withOwnCopy bo
 	}
 	// Shards can be combined only if they have the same erasure-coding scheme, so each scheme is a separate attempt.
 	for scheme, holders := range holdersByScheme {
-		err := r.fetchPieces(ctx, block, scheme, holders, put)
+		err := r.fetchFromShards(ctx, block, scheme, holders, put)
 		if err == nil || !otherSourceMayHelp(ctx, err) {
 			return withBlockID(err)
 		}
@@ -72,8 +72,8 @@ func otherSourceMayHelp(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && !errors.Is(err, errLocalStore)
 }
 
-// fetchPieces reads a block from the holders of its shards in one scheme, and passes it to put.
-func (r *reconcile) fetchPieces(ctx context.Context, w wantedBlock, s ompb.Scheme, holders []client.Holder,
+// fetchFromShards reads a block from the holders of its shards in one scheme, and passes it to put.
+func (r *reconcile) fetchFromShards(ctx context.Context, w wantedBlock, s ompb.Scheme, holders []client.Holder,
 	put putter) error {
 	b := &commonpb.Block{Id: &commonpb.BlockID{Container: r.order.GetContainer(), Local: w.Local},
 		BlockLength: w.Length, Crc32C: w.CRC, Token: r.order.GetToken()}
@@ -144,7 +144,7 @@ func (r *reconcile) storeBlock(ctx context.Context, src blockSource, block *stor
 
 	// A copy that fails halfway leaves its first chunks behind as wasted space. So if the block may be beyond repair,
 	// make sure that all of it is readable before writing any of it.
-	hasSeveralChunks := block.Length > fetchStep
+	hasSeveralChunks := block.Length > fetchChunkSize
 	if r.expectsDamage() && hasSeveralChunks {
 		if err := r.dryRun(ctx, src, block.Length, sums); err != nil {
 			return err
@@ -204,8 +204,8 @@ func (r *reconcile) dryRun(ctx context.Context, src blockSource, blockLength uin
 	readSource := func(dst []byte, off uint64) error { return src.ReadAt(ctx, dst, off) }
 	nextChunk := r.newChunkReader(ctx, blockLength, sums, readSource)
 	length := r.storedLength(blockLength)
-	for off := uint64(0); off < length; off += fetchStep {
-		chunkSize := int(min(fetchStep, length-off))
+	for off := uint64(0); off < length; off += fetchChunkSize {
+		chunkSize := int(min(fetchChunkSize, length-off))
 		if _, err := nextChunk(chunkSize); err != nil {
 			return err
 		}
@@ -221,7 +221,7 @@ func (r *reconcile) storedLength(blockLength uint64) uint64 {
 	return stripe.PieceLength(ompb.SchemeOfShard(r.shard), blockLength)
 }
 
-// A chunkReader returns the next n bytes of a stream, at most fetchStep. They are valid until the next call.
+// A chunkReader returns the next n bytes of a stream, at most fetchChunkSize. They are valid until the next call.
 type chunkReader func(n int) ([]byte, error)
 
 // newChunkReader returns a throttled stream of the bytes that the repair must store for a block. A replica stores the
@@ -247,7 +247,7 @@ func (r *reconcile) newChunkReader(ctx context.Context, blockLength uint64, sums
 // newReplicaChunkReader returns a throttled stream of a block's bytes. All chunks share one buffer.
 func (r *reconcile) newReplicaChunkReader(ctx context.Context, blockLength uint64,
 	readBlockAt func(dst []byte, off uint64) error) chunkReader {
-	buf := make([]byte, min(fetchStep, blockLength))
+	buf := make([]byte, min(fetchChunkSize, blockLength))
 	off := uint64(0)
 	return func(n int) ([]byte, error) {
 		chunk := buf[:n]
@@ -272,7 +272,7 @@ type sourceReader struct {
 func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
 	// Any read can return the checksums, so we read the first chunk and keep it for ReadAt. If the block's length is
 	// unknown (0), the read is empty and returns only the checksums.
-	resp, firstChunk, err := s.readUnverified(ctx, 0, make([]byte, min(fetchStep, s.block.Length)))
+	resp, firstChunk, err := s.readUnverified(ctx, 0, make([]byte, min(fetchChunkSize, s.block.Length)))
 	if err != nil {
 		return nil, err
 	}
@@ -300,7 +300,7 @@ func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
 
 // ReadAt fills dst with the block's bytes from off on, and verifies them. Sums must have been called before.
 func (s *sourceReader) ReadAt(ctx context.Context, dst []byte, off uint64) error {
-	for chunk := range slices.Chunk(dst, fetchStep) {
+	for chunk := range slices.Chunk(dst, fetchChunkSize) {
 		if err := s.fillChunk(ctx, chunk, off); err != nil {
 			return err
 		}

@@ -67,11 +67,11 @@ func (o *orders) repairOnlyCopy(ctx context.Context, order *dnpb.ReconcileContai
 	return nil
 }
 
-// repairDamagedInPlace appends good copies of the bad blocks to a damaged log file, as far as it can, and returns what
-// it has learned about the blocks. It does nothing if the log is healthy or missing.
+// repairDamagedInPlace appends good copies of the bad blocks to a damaged log file, and returns whether all blocks are
+// now readable or which ones are lost. It does nothing if the log is healthy or missing.
 //
-// The file keeps its damaged records, so it still has to be replaced. A nil error means that replacing it is safe, not
-// that every block was repaired.
+// This is only first aid: the file keeps its damaged records until it is replaced with a new one. An error means that
+// the file must not be replaced yet.
 func (o *orders) repairDamagedInPlace(ctx context.Context, order *dnpb.ReconcileContainer) (blockFindings, error) {
 	repair, err := o.s.store.BeginInPlaceRepair(ctx, logOf(order), o.throttle)
 	if err != nil {
@@ -92,8 +92,7 @@ func (o *orders) repairDamagedInPlace(ctx context.Context, order *dnpb.Reconcile
 		// The lost blocks may still be somewhere in the damaged file, in which case it has to stay.
 		return blockFindings{lost: job.lost}, job.checkOldLogReplaceable()
 	}
-	// Any other repairErr must not keep the caller from replacing the log, which is the remedy for such errors. Only a
-	// cancellation should stop the caller.
+	// Replacing the file is the remedy for any other repairErr, so that error shows only in the findings.
 	return blockFindings{allReadable: repairErr == nil}, ctx.Err()
 }
 

@@ -163,7 +163,8 @@ func (r *reconcile) checkEnoughAnswers(answers sourceAnswers) error {
 	return answers.diskErr
 }
 
-// listSource calls visit with the blocks of one source with ids in (after, last]. A source without the log has none.
+// listSource pages through the blocks that another datanode has of the container, and calls visit for each block with
+// an id in (after, last]. A datanode without the container counts as having no blocks.
 func (r *reconcile) listSource(ctx context.Context, src lister, node string, shard dnpb.Shard, after, last uint64,
 	visit func(store.Block, dnpb.Shard)) error {
 	for {
@@ -196,10 +197,10 @@ func listBlocks(ctx context.Context, src lister, req *dnpb.ListBlocksRequest) (*
 	return src.ListBlocks(ctx, req)
 }
 
-// copyUnused tries to copy a block that no object uses at present. Such a block can still matter: its writer may be
+// copyUnlisted tries to copy a block that no object uses at present. Such a block can still matter: its writer may be
 // about to commit it, or a client may still be reading a deleted object. The block comes from this datanode's old log
 // file if possible, and otherwise from other datanodes.
-func (r *reconcile) copyUnused(ctx context.Context, block wantedBlock, hasOwnCopy bool) error {
+func (r *reconcile) copyUnlisted(ctx context.Context, block wantedBlock, hasOwnCopy bool) error {
 	ownDiskFailed := false
 	if hasOwnCopy {
 		err := r.repair.Keep(ctx, block.Local) // copies the block from the old log to the new one

@@ -58,14 +58,17 @@ func (o *orders) endRemoval(removalOrderID uint64, replica store.LogID, removalE
 	}
 }
 
-// containerAtOM asks om for the current description of a container, with its replica set. The result is nil if om has
-// retired the container on purpose. A container that om merely does not know is an error, so its log stays.
+// containerAtOM asks om for the current description of a container, with its replica set. It returns nil, nil if om has
+// retired the container on purpose. If om merely does not know the container, it returns an error, so that the
+// container's data is not deleted.
 func (o *orders) containerAtOM(ctx context.Context, container uint64) (*ompb.ContainerInfo, error) {
 	if o.s.cfg.Leader == nil {
 		return nil, ozerr.New(ozerr.NotSupported,
 			"removing container %d needs a connection to the metadata server", container)
 	}
-	page, err := listBlocksAtOM(ctx, o.s.cfg.Leader, container, 0, 1) // the smallest page: no block is needed
+	// The description comes with any listing of the container's blocks, so ask for the shortest one.
+	const afterBlock, limit = 0, 1
+	page, err := listBlocksAtOM(ctx, o.s.cfg.Leader, container, afterBlock, limit)
 	e, ok := errors.AsType[*ozerr.Error](err)
 	isNotFound := ok && e.Code == ozerr.ContainerNotFound
 	if isNotFound && e.Detail == ozerr.Retired {

@@ -18,7 +18,7 @@ type blockKey struct{ container, local uint64 }
 
 // badBlock reports a bad block to om soon.
 func (s *Server) badBlock(id *commonpb.BlockID, why error) {
-	s.metrics.bad.Inc()
+	s.metrics.badBlocks.Inc()
 	if s.badBlocks.add(id, why) {
 		s.heartbeatSoon()
 	}

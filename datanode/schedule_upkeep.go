@@ -22,7 +22,7 @@ func (s *Server) startUpkeep(ctx context.Context) {
 		if !s.cfg.Scrub {
 			continue
 		}
-		x := &scrubbing{dir: dir, rate: rate.NewLimiter(rate.Limit(max(s.cfg.ScrubRate, 1)), fetchStep)}
+		x := &scrubbing{dir: dir, rate: rate.NewLimiter(rate.Limit(max(s.cfg.ScrubRate, 1)), fetchChunkSize)}
 		x.Scrubber = s.store.Scrubber(dir, x.throttle)
 		s.scrubs = append(s.scrubs, x)
 		s.wg.Go(func() { s.scrub(ctx, x) })
@@ -59,7 +59,7 @@ func (s *Server) scrub(ctx context.Context, x *scrubbing) {
 		neededRate := float64(x.Bytes()) / period.Seconds() * margin
 		x.rate.SetLimit(rate.Limit(max(float64(s.cfg.ScrubRate), neededRate, 1)))
 		// A burst of one second's bytes lets the scrubber catch up after it has paused for clients.
-		x.rate.SetBurst(max(fetchStep, int(x.rate.Limit())))
+		x.rate.SetBurst(max(fetchChunkSize, int(x.rate.Limit())))
 		if err := x.Pass(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn().Err(err).Str("dir", x.dir).Msg("verifying blocks failed, will retry")
 			wait = min(scrubRetry, period)
@@ -116,7 +116,7 @@ func (s *Server) watchDisks(ctx context.Context) {
 	tick := min(hangCheckTick, s.cfg.DiskCheck.Timeout/4+time.Nanosecond) // several in each timeout, and never 0
 	for now := range ticks.Every(ctx, tick) {
 		s.store.IsolateHanging(now)
-		if err := s.enoughDisks(); err != nil {
+		if err := s.checkFailedDisks(); err != nil {
 			// Keep watching even after this. Requests may still be using the disks, and if a disk begins to hang,
 			// IsolateHanging has to release those requests.
 			s.fail(err)
@@ -124,8 +124,8 @@ func (s *Server) watchDisks(ctx context.Context) {
 	}
 }
 
-// enoughDisks returns an error if more disks have failed than the datanode tolerates.
-func (s *Server) enoughDisks() error {
+// checkFailedDisks returns an error if more disks have failed than the datanode tolerates.
+func (s *Server) checkFailedDisks() error {
 	failed, total := s.store.FailedDisks()
 	if failed == 1 && total == 1 {
 		return fmt.Errorf("the disk has failed: %s", s.store.Disks()[0].Reason)

@@ -140,14 +140,14 @@ func (s *Server) keepBases(ctx context.Context, backupInterval time.Duration, re
 // long the caller must rest before the next attempt.
 func (s *Server) renewBase(ctx context.Context, backupInterval time.Duration, copied chan<- struct{}) time.Duration {
 	start := time.Now()
-	path, err := s.copyBase(ctx)
+	path, err := s.fetchFullExport(ctx)
 	s.noteBackup(ctx, backupInterval, err)
 
 	// Exports may take up a tenth of the time, so a copy of one minute is followed by nine minutes of rest.
 	minRest := backupInterval / 2 // applies however quick the attempt was
 	rest := max(minRest, baseRestFactor*time.Since(start))
 
-	// Only the path tells whether we got an export: copyBase returns no error if the disks are too full to try.
+	// Only the path tells whether we got an export: fetchFullExport returns no error if the disks are too full to try.
 	if path == "" {
 		return min(rest, longestBackOff)
 	}
@@ -171,7 +171,7 @@ func (s *Server) scrubBackup(ctx context.Context, req *dnpb.ScrubBackupRequest) 
 		return &dnpb.ScrubBackupResponse{}, nil
 	}
 
-	_, copyErr := s.copyBase(ctx)
+	_, copyErr := s.fetchFullExport(ctx)
 	if copyErr == nil && errors.Is(verifyErr, errNoBackup) {
 		// Nothing was damaged. The first backup had simply not been due yet.
 		return &dnpb.ScrubBackupResponse{}, nil
@@ -315,13 +315,13 @@ func (s *Server) copyChanges(ctx context.Context) (isBaseDue bool, err error) {
 	return chain.NewBaseDue(minSpan), nil
 }
 
-// copyBase fetches a full export of om's metadata, and returns its path, or "" if no disk has space for backups.
+// fetchFullExport fetches a full export of om's metadata, and returns its path, or "" if no disk has space for backups.
 // Surplus old backups are removed both before the fetch, which needs space, and after it.
-func (s *Server) copyBase(ctx context.Context) (string, error) {
-	if err := s.copyingBase.LockContext(ctx); err != nil {
+func (s *Server) fetchFullExport(ctx context.Context) (string, error) {
+	if err := s.fullExportLock.LockContext(ctx); err != nil {
 		return "", err
 	}
-	defer s.copyingBase.Unlock()
+	defer s.fullExportLock.Unlock()
 	dir := s.backupsDir()
 	if dir == "" {
 		return "", nil

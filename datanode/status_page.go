@@ -25,7 +25,7 @@ func (s *Server) statusPage() http.HandlerFunc {
 
 // status returns the data of the page.
 func (s *Server) status() map[string]any {
-	containers, _, _ := s.store.Reports(0)
+	containers, _, _ := s.store.Reports(sinceBeginning)
 	slices.SortStableFunc(containers, func(a, b *dnpb.ContainerReport) int {
 		return strings.Compare(b.State.String(), a.State.String()) // reverse alphabetical: UNHEALTHY comes first
 	})

@@ -14,7 +14,7 @@ func limiter(bytesPerSecond int64) *rate.Limiter {
 	if bytesPerSecond == 0 {
 		return rate.NewLimiter(rate.Inf, 0)
 	}
-	return rate.NewLimiter(rate.Limit(bytesPerSecond), fetchStep)
+	return rate.NewLimiter(rate.Limit(bytesPerSecond), fetchChunkSize)
 }
 
 // throttle waits until n more bytes may be copied.

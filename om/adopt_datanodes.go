@@ -139,7 +139,7 @@ func (s *Server) checkNoNewerBackup(candidates []*dnpb.Heartbeat) error {
 	var withNewerBackup []*dnpb.Heartbeat
 	for _, hb := range candidates {
 		// A backup's age is given by the last recovery that it has seen, and then by its index in the raft log.
-		if hb.Backup != nil && s.node.RecoveryLacks(hb.Backup.Recovery, hb.Backup.Index) {
+		if hb.Backup != nil && s.node.WasRecoveredFromOlderThan(hb.Backup.Recovery, hb.Backup.Index) {
 			withNewerBackup = append(withNewerBackup, hb)
 		}
 	}

@@ -188,8 +188,9 @@ func (s *Server) deletionBacklog() time.Duration {
 		return 0
 	})
 
-	// The true time may lag behind this machine's clock. Deletions wait that much longer, to be safe.
-	overdue -= s.member.Clocks.Lag()
+	// In case this machine's clock is fast, deletions deliberately wait a little longer. That wait is no backlog.
+	maxClockError := s.member.Clocks.Lag()
+	overdue -= maxClockError
 	// The time before this om became the leader does not count, because the store may have been switched off.
 	return min(overdue, time.Since(leader.since))
 }

@@ -240,7 +240,7 @@ func (s *Server) probeDatanode(ctx context.Context, node *commonpb.Node, req *dn
 	}
 
 	// Just after om's start, a running datanode may not have sent its first heartbeat yet.
-	omJustStarted := s.view.Now().Sub(s.view.Listening()) < s.cfg.Placement.StaleAfter
+	omJustStarted := s.view.Now().Sub(s.view.ListeningSince()) < s.cfg.Placement.StaleAfter
 	if reported.Health == fleet.Healthy || omJustStarted {
 		server.Condition = safety.Unconfirmed
 		if resp, err := s.probe(ctx, node.Address, req); err == nil {
@@ -296,15 +296,14 @@ func (s *Server) uploadService(leader *leaderState, datanodes []safety.Server) s
 	minNodesAfterFailures := s.leastReplicas()
 	nodesPerNormalUpload := leader.blocks.NodesPerWrite()
 
-	// An upload may write fewer copies than normal if datanodes are down, but not if they are merely full. So package
-	// safety needs to know which datanodes are full.
-	// A safety.Copy stands for a datanode here. For a full datanode, only the name matters.
+	// Each datanode is listed as the copy of a new object that it would hold. Full datanodes get a list of their own,
+	// because an upload may write fewer copies if datanodes are down, but not if they are merely full.
 	var writable, full []safety.Copy
 	for _, datanode := range datanodes {
 		thisNode := []string{datanode.ID}
 		if s.view.AllUsable(thisNode, s.cfg.Blocks.MinFree) {
 			writable = append(writable, safety.Copy{Server: datanode.ID, Condition: safety.Good})
-		} else if s.view.AllUsable(thisNode, fleet.EvenIfFull) {
+		} else if lacksOnlySpace := s.view.AllUsable(thisNode, fleet.EvenIfFull); lacksOnlySpace {
 			full = append(full, safety.Copy{Server: datanode.ID})
 		}
 	}

@@ -119,7 +119,8 @@ func (c *checkedStore) AllHaveReported() bool {
 		if id == ompb.BackupNode || c.leader.nodes.State(id) == ompb.Decommissioned {
 			continue
 		}
-		_, hasSentFullReport := c.server.view.Replica(id, 0) // about the node, so any container id will do
+		const anyContainer = 0 // the second result of Replica depends only on the datanode
+		_, hasSentFullReport := c.server.view.Replica(id, anyContainer)
 		if !hasSentFullReport || c.server.view.Health(id) == fleet.Dead {
 			return false
 		}

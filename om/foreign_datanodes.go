@@ -77,7 +77,7 @@ func (f *foreignNodes) invite(nodes []*dnpb.Heartbeat) {
 	f.invited = nodes
 }
 
-// list returns the datanodes that have reported recently, sorted by host.
+// list returns the foreign datanodes, sorted by host. It first forgets those that have been silent for foreignAge.
 func (f *foreignNodes) list() []foreignNode {
 	if !f.hasNodes.Load() {
 		return nil

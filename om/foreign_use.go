@@ -78,7 +78,7 @@ func (s *Server) sampleDatanodeDisk(node fleet.Status, allNodes []fleet.Status) 
 	// Several datanodes may share the disk. The files of all of them count as the store's own.
 	sample := diskUseOf(node, allNodes)
 	// The first sample of a disk has no predecessor to be compared with, so supply a guess.
-	sample.Presumed = presumedEarlierSpace(node)
+	sample.PresumedEarlierSpace = presumedEarlierSpace(node)
 	// om's files may be on the same disk, and their growth must not be blamed on another program.
 	sample.Metadata = s.foreignUse.metadataSample().Own
 

@@ -52,13 +52,13 @@ func (d *space) recordSpace(capacity, free uint64) (changed, low bool) {
 	defer d.mu.Unlock()
 	d.capacity = capacity
 	d.free = free
-	reserve := d.reserve()
-	was := d.low
-	if was {
-		reserve = d.levels().MetadataResumesAt()
+	neededFree := d.reserve()
+	wasLow := d.low
+	if wasLow {
+		neededFree = d.levels().MetadataResumesAt()
 	}
-	d.low = free < reserve
-	return d.low != was, d.low
+	d.low = free < neededFree
+	return d.low != wasLow, d.low
 }
 
 // Reserve returns the free bytes below which om counts its disk as full. minDisk is Config.MinDisk.
@@ -93,8 +93,10 @@ func (d *space) claimHandOverAttempt(now time.Time) bool {
 	return true
 }
 
-// errorIfFull returns an error if the disk has no space for requests that make the state grow: DiskFull, or
-// Unavailable if the disk has only just become full and another om will lead.
+// errorIfFull returns the error for a request that would grow the metadata, or nil if the disk has enough space.
+//
+// A leader with a full disk hands the leadership over to an om with space, if there is one (hasSuccessor). Until that
+// has had time to succeed, the error is the temporary Unavailable. Otherwise it is DiskFull.
 func (d *space) errorIfFull(hasSuccessor bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -137,8 +139,8 @@ func (d *space) freeBeyondReserve(extraFree uint64) (bytes uint64, isLowNow bool
 	return free - min(free, d.reserve()), d.low
 }
 
-// diskSpace returns the size and the free space of the disk with om's directory, in bytes. Without inodes, no
-// space is free.
+// diskSpace returns the size and the free space of the disk with om's directory, in bytes. A disk that is running out
+// of inodes counts as full.
 func (s *Server) diskSpace() (capacity, free uint64, err error) {
 	if s.cfg.DiskSpace != nil {
 		return s.cfg.DiskSpace()
@@ -147,7 +149,8 @@ func (s *Server) diskSpace() (capacity, free uint64, err error) {
 	if err := unix.Statfs(s.cfg.Dir, &st); err != nil {
 		return 0, 0, err
 	}
-	if st.Files > 0 && st.Ffree < minInodes { // some file systems have no fixed number, and report 0
+	hasInodeLimit := st.Files > 0
+	if hasInodeLimit && st.Ffree < minInodes {
 		return st.Blocks * uint64(st.Bsize), 0, nil
 	}
 	return st.Blocks * uint64(st.Bsize), st.Bavail * uint64(st.Bsize), nil
@@ -200,9 +203,9 @@ func (s *Server) measureSpace() {
 // one.
 func (s *Server) handOverIfDiskFull() {
 	s.measureSpace()
-	low := s.space.isLow()
-	_, leads := s.node.Leading()
-	leadsWithFullDisk := low && leads
+	isDiskFull := s.space.isLow()
+	_, isLeader := s.node.Leading()
+	leadsWithFullDisk := isDiskFull && isLeader
 	if !leadsWithFullDisk || s.member.Voters() < 2 {
 		s.space.noSuccessor.Store(false) // no successor is being sought
 		return
@@ -220,7 +223,9 @@ func (s *Server) handOverIfDiskFull() {
 		return canLead && hasSpace
 	})
 	s.space.noSuccessor.Store(successor < 0)
-	if successor < 0 || !s.space.claimHandOverAttempt(time.Now()) { // attempts hold up requests, so they are rationed
+
+	// A handover holds up requests, so claimHandOverAttempt limits how often one is tried.
+	if successor < 0 || !s.space.claimHandOverAttempt(time.Now()) {
 		return
 	}
 	if err := s.node.Transfer(ctx, oms[successor].ID); err != nil {

@@ -177,7 +177,7 @@ func (g gauges) encoding() {
 		func() float64 { return float64(g.encodingReport().GetConversions()) })
 }
 
-// limits adds what limits the speed of the store.
+// limits adds a gauge for each resource that can be the bottleneck of the store. It is 1 while the status says so.
 func (g gauges) limits() {
 	for _, resource := range status.Resources() {
 		g.ofLeader("limited", "1 while this resource limits the speed of the store (leader).",

@@ -62,22 +62,22 @@ func (s *Server) fillUsageAndHealth(tx *table.Txn, containers []*ompb.ContainerI
 // addHeartbeatFacts adds to the row of a datanode what is known from its heartbeats. The leader also says whether the
 // datanode has been replaced.
 func (s *Server) addHeartbeatFacts(n *ompb.NodeInfo) {
-	st := s.view.Status(n.GetNode().GetId())
-	n.Health = string(st.Health)
-	n.Capacity = st.Capacity
-	n.Used = st.Used
-	n.Remaining = st.Remaining
-	n.Containers = uint64(st.Containers)
-	n.Version = st.Version
-	for _, d := range st.Disks {
+	reported := s.view.Status(n.GetNode().GetId())
+	n.Health = string(reported.Health)
+	n.Capacity = reported.Capacity
+	n.Used = reported.Used
+	n.Remaining = reported.Remaining
+	n.Containers = uint64(reported.Containers)
+	n.Version = reported.Version
+	for _, d := range reported.Disks {
 		n.Disks = append(n.Disks, &ompb.NodeDisk{Path: d.Path, Failed: d.Failed, Reason: d.Reason,
 			Capacity: d.Capacity, Used: d.Used, Remaining: d.Remaining})
 	}
-	if t := s.currentTerm(); t != nil {
-		n.Replaced = t.repair.Replaced(n.GetNode().GetId())
+	if leader := s.currentTerm(); leader != nil {
+		n.Replaced = leader.repair.Replaced(n.GetNode().GetId())
 	}
-	if !st.Seen.IsZero() {
-		n.LastHeartbeatNs = st.Seen.UnixNano()
+	if !reported.Seen.IsZero() {
+		n.LastHeartbeatNs = reported.Seen.UnixNano()
 	}
 }
 

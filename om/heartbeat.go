@@ -79,10 +79,9 @@ func (s *Server) checkMayJoin(nodeID string) error {
 	if unconfirmedErr == nil {
 		return nil
 	}
-	// There is one exception, in a store that was restored from a backup and so began without datanodes.
+	// A datanode may join a store that was restored from a backup, and then crash before it saves the cluster id. Let
+	// it join again, since such a store may have no other datanode that could confirm the metadata.
 	if s.hasJoinedRestoredStore(nodeID) {
-		// The datanode only looks new: it has joined before, but stopped before it could save the cluster id. If it is
-		// the only datanode, refusing it would leave this om waiting for a confirmation forever.
 		return nil
 	}
 	return unconfirmedErr
@@ -194,12 +193,14 @@ func (s *Server) checkMetadataNotOutdated(ctx context.Context, leader *leaderSta
 	return nil
 }
 
-// checkNotFromClone returns an error if an unregistered datanode has been told a raft index that this cluster has
-// not reached. Such an index must come from a clone of the cluster.
+// checkNotFromClone refuses an unregistered datanode that has worked for a clone of this cluster.
+//
+// A datanode remembers the highest raft index that a leader has sent it. If that is 900 while this cluster is only at
+// 700, the leader must have been a clone's.
 func (s *Server) checkNotFromClone(hb *dnpb.Heartbeat) error {
-	highestIndexTold := hb.Acknowledged
-	if highestIndexTold <= s.node.Applied() {
-		return nil // this cluster may have told the index itself, when the datanode had another id
+	rememberedIndex := hb.Acknowledged
+	if rememberedIndex <= s.node.Applied() {
+		return nil // the datanode is new, or may have worked for this cluster under another id
 	}
 	s.foreign.add(hb) // so that the status lists the datanode
 	return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
@@ -221,7 +222,7 @@ func (s *Server) exitAsOutdated(ctx context.Context, leader *leaderState, hb *dn
 func (s *Server) handleBadBlock(t *leaderState, node string, b *dnpb.BadBlock) {
 	log := s.log.Warn().Uint64("container", b.GetBlock().GetContainer()).EmbedObject(s.view.Status(node)).
 		Str("reason", b.Reason)
-	if b.GetBlock().GetLocal() == 0 { // the report is about the whole replica
+	if namesNoBlock := b.GetBlock().GetLocal() == 0; namesNoBlock { // the report is about the whole replica
 		log.Msg("incomplete replica reported")
 		t.repair.ReportIncompleteReplica(node, b.GetBlock().GetContainer())
 		return

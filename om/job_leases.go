@@ -40,7 +40,7 @@ func (s *Server) leaseJob(ctx context.Context, leader *leaderState, req *ompb.Le
 	}
 	isGranted := lease.GetPeriodNs() > 0
 	if isGranted && req.Job == ompb.BackupJob {
-		s.expectContinuousBackup(ctx)
+		s.expectContinuousBackup(ctx) // from now on, the status warns if the backup stops
 	}
 	return resp, nil
 }

@@ -43,18 +43,16 @@ func idleCutoff(termStart raftnode.TermStart, now time.Time, retention time.Dura
 	return now.Add(-retention)
 }
 
-// nowIgnoringJumps estimates the present as the start of this leader's term, plus the time that has really passed
-// since.
+// nowIgnoringJumps returns the present time, for deciding which requests are older than retention. It adds the time
+// that has really passed to the start of this leader's term, so a jump of the clock has no effect.
 //
-// The caller wants to find the requests that are older than retention. A request is stamped by the leader of its time,
-// and the clocks of two leaders may disagree. So the start of the term is read from the clock of whichever om was
-// leading one retention period ago.
+// The clocks of two leaders may disagree, so it goes by the leader that stamped the requests which are expiring now.
 func nowIgnoringJumps(termStart raftnode.TermStart, retention time.Duration) time.Time {
 	startByOwnClock := termStart.At
 	startByPreviousLeader := termStart.Stamped // the last time stamp that the previous leader has logged
 	termAge := time.Since(startByOwnClock)     // by the monotonic clock, which does not jump
 
-	if termAge < retention { // any request that is old enough is from before this term
+	if termAge < retention { // the requests that are expiring now are from before this term
 		return startByPreviousLeader.Add(termAge)
 	}
 	return startByOwnClock.Add(termAge)

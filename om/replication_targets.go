@@ -21,7 +21,8 @@ const replicationLate = 15 * time.Minute
 // outageTolerated is how long a sender may be unable to use its target before the status warns. It covers a restart.
 const outageTolerated = 2 * time.Minute
 
-// sealTarget returns a request in which the secret of a target is encrypted, in secure mode.
+// sealTarget prepares a request that sets the address of a replication target. It returns a copy in which, in secure
+// mode, the target's secret key is encrypted. Any other request is returned unchanged.
 func (s *Server) sealTarget(req *ompb.Request) *ompb.Request {
 	if req.GetChangeTargets().GetAddress() == nil {
 		return req

@@ -48,16 +48,15 @@ func hasRealDatanode(tx *table.Txn) bool {
 	return false
 }
 
-// hasJoinedRestoredStore reports whether this store was restored from a backup, and the datanode has joined the current
-// version of its metadata.
+// hasJoinedRestoredStore reports whether the store's latest disaster recovery was a restore from a backup, and the
+// datanode has registered since then.
 func (s *Server) hasJoinedRestoredStore(nodeID string) bool {
 	restored := s.lookUpRestore()
 	registered, err := s.isRegistered(nodeID)
 	if err != nil || !registered {
 		return false
 	}
-	// A restore drops all datanodes, so a registered datanode has joined afterwards. That proves nothing if another
-	// disaster recovery has made a newer version of the metadata since, because that version inherits the datanodes.
+	// A restore erases all registrations, so this one must be newer. Other kinds of recovery keep the old ones.
 	return restored.isLatestRecovery()
 }
 

@@ -24,14 +24,14 @@ func (s *Server) answerRevert(ctx context.Context, req *ompb.Request) (*ompb.Res
 	return &ompb.Response{Result: &ompb.Response_ReleasedLocks{ReleasedLocks: released}}, err
 }
 
-// changesSetting reports whether a request counts against its user's budget for changes of settings. That applies to
-// the settings of buckets, and to IAM.
-func changesSetting(req *ompb.Request) bool {
+// countsAgainstSettingsBudget reports whether a request counts against the limit on how often a user may change bucket
+// settings and IAM.
+func countsAgainstSettingsBudget(req *ompb.Request) bool {
 	switch {
 	case req.GetSetBucket() != nil, req.GetChangeTargets() != nil, req.GetSetQuota() != nil:
 		return true
 	case req.GetChangeIam() != nil:
-		// The budget is that of the user who has signed the request at a gateway. Other changes of IAM are free.
+		// The user who has signed the request at a gateway is charged. Without a signer, nobody is.
 		return req.HasSigner()
 	}
 	return false
@@ -40,7 +40,7 @@ func changesSetting(req *ompb.Request) bool {
 // chargeSettings counts a change of a setting against its user's budget, and returns an error if the user floods the
 // history of settings. Undos are exempt, and requests that take rights away are never refused.
 func (s *Server) chargeSettings(req *ompb.Request) error {
-	if req.UndoesSetting || !changesSetting(req) {
+	if req.UndoesSetting || !countsAgainstSettingsBudget(req) {
 		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {

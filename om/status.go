@@ -108,7 +108,7 @@ func (s *Server) describeUploads(leader *leaderState, silentServers []string, fa
 
 // describeSetup adds to facts how this om is installed, and what is wrong with its clock, its security or its build.
 func (s *Server) describeSetup(facts *status.Facts) {
-	facts.Clock = s.member.Clocks.Trouble()
+	facts.LeaderClockProblem = s.member.Clocks.Trouble()
 	facts.DateUnconfirmed = s.member.Clocks.Status().HasLongUnconfirmedDowntime()
 	facts.UnprotectedAddress = s.unprotectedAddress()
 	facts.Unpatched = !table.Patched() // built without our patch of badger
@@ -185,7 +185,8 @@ func (s *Server) watchProblems() {
 	s.wg.Go(func() { s.problems.Run(s.ctx, s.statusOrOutage) })
 }
 
-// missingPaths names the first objects that cannot be read. If past is set, it names past versions and parts instead.
+// missingPaths returns the paths of up to shownMissing objects whose data is missing, and whether there are more. If
+// past is set, it lists past versions and parts instead of current objects.
 func (t *leaderState) missingPaths(ctx context.Context, past bool) (paths []string, more bool, _ error) {
 	if !t.repair.HasMissing(past) {
 		return nil, false, nil

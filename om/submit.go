@@ -39,7 +39,7 @@ func (s *Server) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		err = ozerr.FromProto(resp.Error)
 	}
 	span.End(err)
-	revert.AuditRevocation(s.log, req, err)
+	revert.AuditIfRevocation(s.log, req, err)
 	s.metrics.request(op, err, time.Since(start))
 	if err != nil {
 		return nil, s.member.ExplainNoLeader(err)
@@ -122,7 +122,8 @@ func (s *Server) answerGetGroup(req *ompb.GetGroup) (resp *ompb.Response, err er
 	info.Damage = damage
 	// After a recovery of the metadata, the datanodes keep obeying the old oms until this om takes them over (adopts
 	// them). Unadopted tells the operator that this step is still missing.
-	info.Unadopted = info.Recovery != 0 && s.checkMetadataConfirmed() != nil
+	wasRecovered := info.Recovery != 0
+	info.Unadopted = wasRecovered && s.checkMetadataConfirmed() != nil
 	return resp, nil
 }
 
@@ -353,7 +354,7 @@ func (s *Server) addTokens(ctx context.Context, req *ompb.Request, resp *ompb.Re
 	}
 	t.tokens.SignBlocks(objectBlocks, req.User)
 	if containerPage != nil {
-		// A token for a block id without a local id is valid for the whole container.
+		// Signing an id that names only the container, and no block in it, gives a token for the whole container.
 		whole := &commonpb.Block{Id: &commonpb.BlockID{Container: containerPage.Container.Id}}
 		t.tokens.SignBlocks([]*commonpb.Block{whole}, req.User)
 		containerPage.Token = whole.Token

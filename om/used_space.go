@@ -25,11 +25,13 @@ type usedSpace struct {
 	until time.Time
 }
 
-// measureUse returns what the store has on its disks. The other oms are taken to need as much space as this one.
-func (s *Server) measureUse(t *leaderState) (status.Space, error) {
-	t.used.mu.Lock()
-	defer t.used.mu.Unlock()
-	if began := time.Now(); !began.Before(t.used.until) {
+// measureUse returns how much disk space the store uses, and for what. The result is cached in leader.used. Each of the
+// other oms is assumed to use as much space as this one.
+func (s *Server) measureUse(leader *leaderState) (status.Space, error) {
+	leader.used.mu.Lock()
+	defer leader.used.mu.Unlock()
+	began := time.Now()
+	if isCacheExpired := !began.Before(leader.used.until); isCacheExpired {
 		buckets, err := raftnode.Read(s.node, func(tx *table.Txn) []*ompb.BucketSpace {
 			return usage.BucketSizes(tx, s.history.OwnBytes)
 		})
@@ -40,17 +42,18 @@ func (s *Server) measureUse(t *leaderState) (status.Space, error) {
 		if err != nil {
 			return status.Space{}, err
 		}
-		t.used.last = status.Space{
+		leader.used.last = status.Space{
 			Buckets: buckets, Datanodes: s.view.Contents(), OMs: dirsize.Of(s.cfg.Dir) * uint64(s.member.Voters()),
 			Versioned: versioned,
 		}
 		// The longer a measurement takes, the longer its result is used, so that polls cannot keep the leader busy.
-		t.used.until = began.Add(measuringRest * time.Since(began))
+		leader.used.until = began.Add(measuringRest * time.Since(began))
 	}
-	return t.used.last, nil
+	return leader.used.last, nil
 }
 
-// adviseIfFull adds to the error of full datanodes what will free space. It returns other errors as they are.
+// adviseIfFull extends a DiskFull error with advice on how to free space. It returns err unchanged if it is another
+// error, or if the use of space cannot be measured.
 func (s *Server) adviseIfFull(t *leaderState, err error) error {
 	full, ok := errors.AsType[*ozerr.Error](err)
 	if !ok || full.Code != ozerr.DiskFull {

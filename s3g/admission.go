@@ -155,7 +155,7 @@ func (g *gateway) objectListMemory(r *request.Request) int64 {
 	}
 	if keys, err := strconv.ParseInt(r.Query.Get("max-keys"), 10, 32); err == nil {
 		keys = min(max(keys, 0), request.MaxListKeys)
-		// page is the memory of a full page. A listing with max-keys=100 needs a tenth of it.
+		// Scale down from a full page of 1,000 keys: max-keys=100 needs a tenth of its memory.
 		return page * keys / request.MaxListKeys
 	}
 	return page

@@ -73,13 +73,15 @@ func bucketPageIfRequested(r *http.Request, service, bucket string) http.Handler
 	return http.RedirectHandler(service+console.Path+"?"+page.Encode(), http.StatusSeeOther)
 }
 
-// toConsoleAddress sends a browser from the port of S3 to the console's own port, as MinIO does. A host without a port
-// is usually a proxy, behind which the address of the console is unknown.
+// toConsoleAddress returns the handler for a browser that looks for the console on the S3 port. Like MinIO, it
+// redirects to the console's own port. If the console's address is unknown, it responds with an explanation instead.
 func (g *gateway) toConsoleAddress(r *http.Request, host string) http.Handler {
-	_, port, _ := net.SplitHostPort(g.cfg.ConsoleAddress) // the gateway listens there
-	// Port 0 stands for any free port, so the configuration does not say where to redirect.
-	if name, _, err := net.SplitHostPort(host); err == nil && port != "0" {
-		page := url.URL{Host: net.JoinHostPort(name, port), Path: console.Path, RawQuery: r.URL.RawQuery}
+	_, consolePort, _ := net.SplitHostPort(g.cfg.ConsoleAddress) // valid, since the gateway listens there
+	isConsolePortKnown := consolePort != "0"                     // 0 stands for any free port
+
+	// A host without a port is usually a proxy, and we cannot know where the proxy offers the console.
+	if name, _, err := net.SplitHostPort(host); err == nil && isConsolePortKnown {
+		page := url.URL{Host: net.JoinHostPort(name, consolePort), Path: console.Path, RawQuery: r.URL.RawQuery}
 		return http.RedirectHandler(page.String(), http.StatusSeeOther)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

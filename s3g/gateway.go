@@ -273,7 +273,7 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, route *rout
 	if errors.Is(err, ozerr.EncryptionRequired) {
 		// The cache wrongly says that the bucket has no default encryption. Drop the entry, so that the client's retry
 		// is encrypted.
-		g.encryption.Plain.Remove(r.Bucket)
+		g.encryption.UnencryptedBuckets.Remove(r.Bucket)
 	}
 	return err
 }

@@ -24,7 +24,7 @@ func (g *gateway) iamAPI() request.Endpoint {
 			return false, nil
 		}
 		if request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains) != "" {
-			return false, nil
+			return false, nil // the host names a bucket, so "/" is an S3 request for that bucket
 		}
 		err := r.ReadQuery() // the caller reports this error only if the request is for this endpoint
 		auth := r.Header.Get("Authorization")
@@ -64,16 +64,15 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, _ *request
 	if err != nil {
 		return err
 	}
-	// The body and its parsed form stay in memory until the response ends. KeepMemory reserves nothing. It only says
-	// how much of the request's reservation must not be released before then.
+	// Hold on to enough of the request's memory for the body and its parsed form, until the response ends.
 	r.Writer.KeepMemory(2 * int64(len(body)))
 
 	// If authentication fails, the request goes on as anonymous until respondToIAM reports the error.
 	bodyHash := sha256.Sum256(body)
 	authErr := g.access.AuthenticateQuery(r, hex.EncodeToString(bodyHash[:]))
 
-	// Connections and memory are limited per user. gateway.perform skips both limits for a short body, so that a real
-	// user does not queue behind anonymous callers. Apply them now that the user is known.
+	// A short request has so far bypassed the per-user limits on connections and memory, because it would have had to
+	// queue as an anonymous caller. Apply the limits now that the user is known.
 	if isShortIAMRequest(r) {
 		release, err := g.takeConnectionShare(r)
 		if err != nil {

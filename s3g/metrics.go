@@ -65,8 +65,8 @@ func newMetrics(reg *prometheus.Registry) *metrics {
 	return m
 }
 
-// observe adds the gauges of the front end.
-func (m *metrics) observe(reg prometheus.Registerer, front *frontend.Server) {
+// registerFrontendGauges adds the gauges of the front end.
+func (m *metrics) registerFrontendGauges(reg prometheus.Registerer, front *frontend.Server) {
 	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}

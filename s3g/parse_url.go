@@ -24,8 +24,10 @@ func headSize(h http.Header) (n int) {
 	return n
 }
 
-// locate parses the URL: bucket, key, query and the router's target. It splits the escaped path
-// and decodes it once. Therefore an escaped slash belongs to a name, and ".." and "//" have no
+// locate parses the URL into r's bucket, key and query, and sets r.Target, by which the router picks the operation. It
+// first rejects a request with oversized headers.
+//
+// The path is split before it is decoded, and is never cleaned. So "%2F" is part of a name, and ".." and "//" have no
 // special meaning.
 func (g *gateway) locate(r *request.Request) error {
 	if headSize(r.Header) > maxHead {

@@ -146,8 +146,8 @@ func (s *Server) vaultProblems(now time.Time) []problems.Found {
 
 // expiringKeys returns the problem of access keys that expire soon, or have expired lately.
 func (s *Server) expiringKeys(ctx context.Context, now time.Time) []problems.Found {
-	if !s.cfg.Secure {
-		return nil
+	if isOpenMode := !s.cfg.Secure; isOpenMode {
+		return nil // any credentials are accepted
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

@@ -77,7 +77,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 		cancel()
 		return nil, errors.Join(err, s.flush())
 	}
-	metrics.observe(registry, s.front)
+	metrics.registerFrontendGauges(registry, s.front)
 	registry.MustRegister(prometheus.CollectorFunc(s.gateway.collectQueues))
 
 	if s.admin, err = daemon.ListenHTTP(cfg.Network, cfg.AdminAddress, s.adminMux(registry), log); err != nil {

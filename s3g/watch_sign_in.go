@@ -31,8 +31,7 @@ func (s *Server) watchSignIn(ctx context.Context) {
 		// The previous result lets the probe warn only once for each outage.
 		signOnFailing = s.probeSignOn(ctx, signOnFailing)
 
-		// Gateways compare root passwords by the time of their last change, and it takes RecordSecrets to detect a
-		// change. Once the passwords agree, they are compared again only if IAM sees another password in use.
+		// The comparison goes by when the root password last changed, which is known only after RecordSecrets.
 		if secretsRecorded && s.shouldCompareRootPasswords(ctx, passwordsAgree) {
 			passwordsAgree = s.compareRootPasswords(ctx)
 		}

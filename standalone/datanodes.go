@@ -89,7 +89,8 @@ func (c *Cluster) numDatanodesToStart(dir string, want int) (int, error) {
 	return max(n, want), nil
 }
 
-// awaitDatanodeHeartbeats waits until om has heard from all datanodes that run.
+// awaitDatanodeHeartbeats polls om until it lists all of the cluster's running datanodes as healthy, which shows that
+// their heartbeats have arrived. It gives up after startTimeout, or when a server fails.
 func (c *Cluster) awaitDatanodeHeartbeats(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()

@@ -44,7 +44,7 @@ func fromAnyFolder[T any](folders []string, read func(dir string) (T, error)) (n
 // a file exists in the store.
 func (c *Cluster) checkSSEKey(hasFile func(name string) bool) error {
 	hasKeys := c.sseKeyConfigured() || hasFile(disks.SSEKey)
-	if hasKeys || !hasFile(disks.SSEKeyNeeded) {
+	if hasKeys || !hasFile(disks.SSEKeyNeeded) { // this marker file records that the store has had keys
 		return nil
 	}
 	var markerFiles []string
@@ -91,7 +91,9 @@ func (c *Cluster) completeKeys(keys map[string][]byte) error {
 	if err := c.checkSSEKey(has); err != nil {
 		return err
 	}
-	keys[disks.SSEKeyNeeded] = nil // an empty file, by which later starts notice a lost key
+	// Add an empty marker file. If the SSE key is ever lost, the marker makes the check above fail, so that the key is
+	// not silently replaced by a new one.
+	keys[disks.SSEKeyNeeded] = nil
 	if !has(disks.SSEKey) && !c.sseKeyConfigured() {
 		keys[disks.SSEKey] = sse.NewKeyFile()
 	}

@@ -152,7 +152,7 @@ func (m *clusterMember) startGateway() error {
 func (m *clusterMember) gatewayPeers() gateway.Peers {
 	// The backup service must advertise an IP address that other machines can reach. It picks the local end of the
 	// route to one of OMAddresses. Our own om is left out, because the route to it may be the loopback interface.
-	isOwnOM := func(address string) bool { return address == m.Self.Address(machines.OMPort) }
+	isOwnOM := func(address string) bool { return address == m.Self.Address(machines.OMPortOffset) }
 	return gateway.Peers{
 		Client:      m.c.client,
 		OMs:         ombackup.AsSources(m.leader.OMs()),
@@ -230,8 +230,8 @@ func (m *clusterMember) metadataService() metadata {
 		Submitter:  omClient,
 		heartbeats: datanode.OMsOf(omClient),
 		group:      m.role.Settings(m.Topology),
-		address:    m.Self.Address(machines.GreetingPort), // commands call this machine, which forwards to the leader
-		pages:      m.om.pagesAddress,                     // the web pages of the local om
+		address:    m.Self.Address(machines.GreetingPortOffset), // this machine forwards commands to the leader
+		pages:      m.om.pagesAddress,                           // the web pages of the local om
 		metrics:    prometheus.GathererFunc(m.metricsOfOMs),
 	}
 }

@@ -51,9 +51,9 @@ func (m *clusterMember) bootstrapFromOneFolder(ctx context.Context, seed *Cluste
 	dir string) (_ *machines.Role, err error) {
 	seed.opts.DataDir = dir
 	// The user's settings are meant for the cluster, and may ask for three replicas. The seed has too few datanodes for
-	// that, and would refuse to start.
-	// Set always overrides the user's value: SourceDefault only says where the new value comes from.
-	if err := seed.opts.Conf.Set(replicationKey, "1", conf.SourceDefault); err != nil {
+	// that, and would refuse to start, so overwrite the setting.
+	const recordedOrigin = conf.SourceDefault
+	if err := seed.opts.Conf.Set(replicationKey, "1", recordedOrigin); err != nil {
 		return nil, err
 	}
 	if seed.layout, err = newOneFolder(seed); err != nil {

@@ -19,7 +19,7 @@ import (
 // The machines exchange greetings, in which each describes its settings and what is on its disks. Every machine decides
 // for itself from the greetings that it receives. The call blocks until enough machines have answered.
 func (m *clusterMember) exchangeGreetings(ctx context.Context, onDisks disks.Findings) (machines.Decision, error) {
-	listener, err := m.c.opts.Host.Network.Listen(m.Self.Listener(machines.GreetingPort))
+	listener, err := m.c.opts.Host.Network.Listen(m.Self.Listener(machines.GreetingPortOffset))
 	if err != nil {
 		return machines.Decision{}, err
 	}

@@ -58,8 +58,7 @@ func (p *memberOM) keepRunning(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := errNoDisk
-		// If moveTo is set, chooseDisk always returns it. So run replaces moveTo, and each move is tried only once.
-		if disk := p.chooseDisk(ctx, moveTo); disk != nil {
+		if disk := p.chooseDisk(ctx, moveTo); disk != nil { // always moveTo, if that is set
 			moveTo, err = p.run(ctx, disk)
 		}
 		if wasStoppedOnPurpose := moveTo != nil || ctx.Err() != nil; wasStoppedOnPurpose {

@@ -19,14 +19,13 @@ func (m *clusterMember) setDefaults() error {
 		return err
 	}
 
-	// The command line gives only the port of S3, and the other ports follow it. Despite their names, OMPagesPort and
-	// BackupPort are offsets from that port, which Listener turns into addresses.
+	// The command line gives only the port of S3. The other ports lie at fixed offsets from it.
 	const s3PortOffset = 0
 	return c.opts.Conf.SetDefaults(map[string]string{
-		"ozone.om.http-address":           m.Self.Listener(machines.OMPagesPort),
+		"ozone.om.http-address":           m.Self.Listener(machines.OMPagesPortOffset),
 		"ozone.s3g.http-address":          m.Self.Listener(s3PortOffset),
 		"ozone.s3g.webadmin.http-address": c.anyPortAddress(),
-		"mini.backup.address":             m.Self.Listener(machines.BackupPort),
+		"mini.backup.address":             m.Self.Listener(machines.BackupPortOffset),
 		"hdds.datanode.hostname":          m.Self.Host,
 		"mini.machine.name":               m.Self.Host,
 	})
@@ -73,5 +72,5 @@ func (m *clusterMember) datanodeAddress(dir string) string {
 	if !slices.Contains(m.dirsByPort, dir) {
 		m.dirsByPort = append(m.dirsByPort, dir)
 	}
-	return m.Self.Listener(machines.DatanodePort + slices.Index(m.dirsByPort, dir))
+	return m.Self.Listener(machines.DatanodePortOffset + slices.Index(m.dirsByPort, dir))
 }

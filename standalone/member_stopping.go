@@ -26,7 +26,8 @@ type stopCheck struct {
 	ok bool
 }
 
-// mayStop reports whether om confirms that the cluster can do without this machine.
+// mayStop reports whether om confirms that the cluster can do without this machine. A failed request counts as a no.
+// The answer is cached for stopCheckInterval.
 func (m *clusterMember) mayStop() bool {
 	last := &m.lastStopCheck
 	last.mu.Lock()

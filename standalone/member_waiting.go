@@ -165,7 +165,8 @@ func (m *clusterMember) checkMetadataCopied(ctx context.Context) error {
 	return fmt.Errorf("the metadata is not yet copied to %s or %s", laterOMs[0].Host, laterOMs[1].Host)
 }
 
-// checkAllMachinesUp returns an error unless all oms keep up, and the disks of all machines have reported.
+// checkAllMachinesUp returns an error unless all oms have caught up, and every machine has at least one healthy disk.
+// Each disk is served by its own datanode.
 func (m *clusterMember) checkAllMachinesUp(ctx context.Context) error {
 	if !m.allOMsKeepUp(ctx) {
 		return errors.New("a metadata server has not caught up")

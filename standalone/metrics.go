@@ -74,8 +74,9 @@ func (m *clusterMember) metricsOfOMs() ([]*dto.MetricFamily, error) {
 	return all.Gather()
 }
 
-// withServerLabel returns the metrics of one server with its name in the label "server", because several servers
-// export the same ones. It leaves out those of the process, which the gateway exports too.
+// withServerLabel adds the label "server" to the metrics of one server, to tell them from the same metrics of other
+// servers. It keeps only the metrics named ozone_*. The rest describe the process, and the gateway already exports
+// them.
 func withServerLabel(server string, from prometheus.Gatherer) prometheus.Gatherer {
 	label := "server"
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
@@ -83,7 +84,7 @@ func withServerLabel(server string, from prometheus.Gatherer) prometheus.Gathere
 		families = slices.DeleteFunc(families,
 			func(f *dto.MetricFamily) bool { return !strings.HasPrefix(f.GetName(), "ozone_") })
 		for _, f := range families {
-			for _, m := range f.Metric { // labels are in the order of their names
+			for _, m := range f.Metric { // the labels must stay sorted by name
 				at, _ := slices.BinarySearchFunc(m.Label, label,
 					func(l *dto.LabelPair, name string) int { return strings.Compare(l.GetName(), name) })
 				m.Label = slices.Insert(slices.Clone(m.Label), at, &dto.LabelPair{Name: &label, Value: &server})

@@ -89,9 +89,10 @@ func (p *childOM) Wait() error {
 	return p.output.explain(err)
 }
 
-// socketPair returns the server's end of a new connection, and the file for om.
+// socketPair creates two connected sockets: one for this process, and one as a file to pass to om's child process.
 func socketPair() (net.Conn, *os.File, error) {
-	syscall.ForkLock.RLock() // no other child may inherit them
+	// Block forks until both sockets are marked close-on-exec, or an unrelated child process could inherit them.
+	syscall.ForkLock.RLock()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err == nil {
 		syscall.CloseOnExec(fds[0])

@@ -12,7 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// serve answers the calls that register adds, until the cluster closes.
+// serve runs an RPC server on listener in the background, until the cluster closes. register adds the server's
+// handlers. If key is set, clients must prove that they have it.
 func (c *Cluster) serve(listener net.Listener, key []byte, register func(*rpc.Server)) {
 	server := rpc.NewServer(c.log("om"))
 	server.Key = key

@@ -95,6 +95,8 @@ type link struct {
 
 func newLink(conn net.Conn) *link { return &link{in: gob.NewDecoder(conn), out: gob.NewEncoder(conn)} }
 
+// do sends a call over the link and waits for its reply. The lock allows one call at a time, so replies cannot be mixed
+// up.
 func (l *link) do(c call) (r reply, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

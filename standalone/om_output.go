@@ -14,9 +14,9 @@ import (
 
 // omOutput forwards om's log, and remembers why om exited: the panic message, or else the last line.
 type omOutput struct {
-	log         zerolog.Logger
-	last, panic string
-	unfinished  string // Go's runtime writes its lines in pieces
+	log                zerolog.Logger
+	lastMessage, panic string
+	unfinished         string // Go's runtime writes its lines in pieces
 }
 
 // longestLine is the size in bytes at which omOutput flushes an unfinished line.
@@ -26,7 +26,7 @@ const longestLine = 1 << 20
 func (o *omOutput) Write(p []byte) (int, error) {
 	text := o.unfinished + string(p)
 	end := strings.LastIndexByte(text, '\n') + 1
-	if len(text)-end >= longestLine {
+	if len(text)-end >= longestLine { // forward an overlong line unfinished, or the buffer could grow without bound
 		end = len(text)
 	}
 	o.unfinished = text[end:]
@@ -58,12 +58,12 @@ func (o *omOutput) forward(line string) {
 
 // forwardText logs a line of plain text, and remembers it as the possible reason for an exit of om.
 func (o *omOutput) forwardText(text string, level zerolog.Level) {
-	o.last = text
+	o.lastMessage = text
 	o.log.WithLevel(level).Msg(text)
 }
 
-// forwardEntry copies an entry of om's log, parsed from jsonLine, to the server's log. It also updates o.last, the text
-// that the server will quote if om exits.
+// forwardEntry copies an entry of om's log, parsed from jsonLine, to the server's log. It also updates o.lastMessage,
+// which the server will quote if om exits.
 func (o *omOutput) forwardEntry(entry omLogEntry, jsonLine string) {
 	// om logs "ended" along with its fatal error. The server will quote that error, so do not log it twice.
 	if entry.Message != "ended" {
@@ -72,7 +72,7 @@ func (o *omOutput) forwardEntry(entry omLogEntry, jsonLine string) {
 
 	// om normally logs only errors and warnings. A warning must not displace the error that explains an exit.
 	if entry.Level != zerolog.LevelWarnValue {
-		o.last = cmp.Or(entry.Error, entry.Message)
+		o.lastMessage = cmp.Or(entry.Error, entry.Message)
 	}
 }
 
@@ -106,5 +106,6 @@ func withFieldsOf(line string, event *zerolog.Event) *zerolog.Event {
 
 func (o *omOutput) explain(exit error) error {
 	_, _ = o.Write([]byte("\n")) // ends the last line; never fails
-	return fmt.Errorf("%w: %s", cmp.Or(exit, errors.New("the metadata server has stopped")), cmp.Or(o.panic, o.last))
+	explanation := cmp.Or(o.panic, o.lastMessage)
+	return fmt.Errorf("%w: %s", cmp.Or(exit, errors.New("the metadata server has stopped")), explanation)
 }

@@ -41,7 +41,7 @@ var (
 // previous is the location of the last attempt, or zero at the server's startup. failures counts the attempts that have
 // failed in a row. If no disk works, the result is previous, with errNoDisk.
 func (p *journalOM) chooseLocation(ctx context.Context, previous tablesLocation, failures int) (tablesLocation, error) {
-	if previous.disk == nil {
+	if isServerStartup := previous.disk == nil; isServerStartup {
 		return p.chooseLocationAtStartup(ctx, failures)
 	}
 	// This is a restart, so failures is at least 1. A single failure does not justify a rebuild.
@@ -176,7 +176,7 @@ func (p *journalOM) watchDisk(ctx context.Context, tables tablesLocation) error 
 }
 
 // checkTablesMayStay returns an error if om's tables must leave their disk, because the disk has failed, hangs or is
-// full. It is called every few seconds, so a call that makes a test write leaves the check for space to a later call.
+// full. It runs every few seconds, and each call checks either the disk's health or its free space.
 func (p *journalOM) checkTablesMayStay(ctx context.Context, tables tablesLocation) error {
 	whyOutOfUse := tables.disk.Ended() // nil unless the store has already given up on the disk
 	needsTestWrite := p.needsTestWrite(tables.disk)
@@ -208,9 +208,8 @@ func (p *journalOM) needsTestWrite(disk *disks.Disk) bool {
 		return true
 	}
 
-	// A disk that om has just written to is spinning, so a test does no harm. The test is useful if p.set, which cannot
-	// see om's writes, believes that the disk has spun down. It corrects that belief, under which a hang would be
-	// mistaken for a slow spin-up.
+	// p.set does not see om's writes, so it may take a spinning disk to be asleep, and then mistake a hang for a slow
+	// spin-up. A test write shows p.set that the disk is awake.
 	return hasWrittenSinceLastCall && p.set.Asleep(disk)
 }
 

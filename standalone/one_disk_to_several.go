@@ -14,7 +14,9 @@ import (
 func (c *Cluster) replicateOldBuckets(ctx context.Context) error {
 	after := ""
 	for {
-		volumes, more, err := c.client.ListVolumes(ctx, "", after, 0)
+		const anyPrefix = ""
+		const defaultLimit = 0
+		volumes, more, err := c.client.ListVolumes(ctx, anyPrefix, after, defaultLimit)
 		if err != nil {
 			return err
 		}

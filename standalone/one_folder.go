@@ -159,6 +159,8 @@ func (f *oneFolder) lockFolder(ctx context.Context) error {
 	return nil
 }
 
+// makeTemporary creates a fresh folder for the store, and makes it the DataDir. The folder is inside the configured
+// DataDir or, if there is none, in the system's temporary directory.
 func (f *oneFolder) makeTemporary() error {
 	parent := f.c.opts.DataDir
 	if parent != "" {

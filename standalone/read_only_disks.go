@@ -23,7 +23,8 @@ func (s *diskStore) serveWhileReadOnly(ctx context.Context, disk *disks.Disk, d 
 	if ctx.Err() != nil || !s.set.IsReadOnly(ctx, disk) {
 		return
 	}
-	d.StopWriting(disk.Ended())
+	diskFailure := disk.Ended()
+	d.StopWriting(diskFailure)
 	s.c.opts.Log.Warn().Str("folder", disk.Path).Msg("the disk is read-only; its data are still read")
 	for ticks.Sleep(ctx, watchInterval) {
 		if !s.set.IsStillReadOnly(ctx, disk) {

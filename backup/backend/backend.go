@@ -34,7 +34,8 @@ type storage interface {
 	put(ctx context.Context, name string, data []byte, lockUntil time.Time) (string, error)
 	// get returns up to n bytes of a version; "" is the current one.
 	get(ctx context.Context, name, versionID string, off, n int64) ([]byte, error)
-	// list returns the versions of the files whose names begin with a prefix, also void ones.
+	// list returns the versions of the files whose names begin with a prefix, including delete markers and
+	// untrusted versions.
 	list(ctx context.Context, prefix string) ([]version, error)
 	// folders returns the names of the folders in a folder, whose name ends with a slash.
 	folders(ctx context.Context, parent string) ([]string, error)
@@ -50,9 +51,9 @@ type storage interface {
 // version is a version of a file. We write only one. But object lock does not keep others from adding more, and some
 // stores let them choose the date. So nothing but its content tells which one is ours.
 type version struct {
-	name, id, etag string
-	size           int64 // as stored
-	void           bool  // it is a delete marker, or was stored after the attack
+	name, id, etag      string
+	size                int64 // as stored
+	isMarkerOrUntrusted bool  // it is a delete marker, or was stored after the attack
 }
 
 // currentVersion is the version id with which storage.get reads the newest version of a file.
@@ -291,10 +292,10 @@ func (be *Backend) readSegments(ctx context.Context, name, versionID string,
 	return nil, ErrDamaged
 }
 
-// storedVersions returns the versions with a prefix that are not void.
+// storedVersions returns the versions with a prefix, except delete markers and untrusted versions.
 func (be *Backend) storedVersions(ctx context.Context, prefix string) ([]version, error) {
 	all, err := be.files.list(ctx, prefix)
-	return slices.DeleteFunc(all, func(v version) bool { return v.void }), err
+	return slices.DeleteFunc(all, func(v version) bool { return v.isMarkerOrUntrusted }), err
 }
 
 func (be *Backend) versions(ctx context.Context, name string) ([]version, error) {

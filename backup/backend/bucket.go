@@ -204,7 +204,7 @@ func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name 
 }
 
 // list returns all S3 versions whose names begin with prefix. Entries that are not part of the backup, such as delete
-// markers, are included, but marked as void.
+// markers, are included, but have isMarkerOrUntrusted set.
 func (b *s3Bucket) list(ctx context.Context, prefix string) (files []version, err error) {
 	err = b.versions(ctx, prefix, func(name string, info minio.ObjectInfo) {
 		isFile := !info.IsDeleteMarker && name != "" // "" is the backup's folder itself
@@ -212,7 +212,7 @@ func (b *s3Bucket) list(ctx context.Context, prefix string) (files []version, er
 		mayBeForged := !b.attackTime.IsZero() && !info.LastModified.Before(b.attackTime)
 		files = append(files, version{
 			name: name, id: info.VersionID, etag: strings.Trim(info.ETag, `"`), size: info.Size,
-			void: !isFile || mayBeForged,
+			isMarkerOrUntrusted: !isFile || mayBeForged,
 		})
 	})
 	return files, err
@@ -342,7 +342,8 @@ func (b *s3Bucket) putRetention(ctx context.Context, v version, mode minio.Reten
 		Mode: &mode, RetainUntilDate: &until, VersionID: v.id, GovernanceBypass: bypassGovernance})
 }
 
-// isLockedAt reports whether a version is known to have a lock at that time which nobody can lift.
+// isLockedAt reports whether an S3 object lock in compliance mode, which nobody can lift, protects a version at the
+// given time. The result is false if the repository is not an S3 bucket, or if the lock cannot be read.
 func (be *Backend) isLockedAt(ctx context.Context, v version, at time.Time) bool {
 	b, ok := be.files.(*s3Bucket)
 	if !ok {

@@ -85,7 +85,8 @@ func (f folder) get(ctx context.Context, name, _ string, off, n int64) ([]byte, 
 	return unlessHanging(ctx, func() ([]byte, error) { return f.read(name, off, n) })
 }
 
-// read returns zeros in place of bad sectors, so that their segments fail to decrypt.
+// read returns up to n bytes of a file, from offset off. Bad sectors are no error, but read as zeros. The damage shows
+// later, when the affected segments of the file fail to decrypt.
 func (f folder) read(name string, off, n int64) ([]byte, error) {
 	file, err := os.Open(f.path(name))
 	if err != nil {
@@ -94,7 +95,7 @@ func (f folder) read(name string, off, n int64) ([]byte, error) {
 	defer file.Close()
 	data := make([]byte, n)
 	reader := sectors.NewReader(sectors.OSFile{File: file})
-	got, err := reader.ReadAt(data, off)
+	bytesRead, err := reader.ReadAt(data, off)
 	if err == io.EOF {
 		err = nil
 	}
@@ -102,7 +103,7 @@ func (f folder) read(name string, off, n int64) ([]byte, error) {
 		// A disk that is gone fails every read too. That is an outage, and must not look like a damaged file.
 		err = f.checkAnswers()
 	}
-	return data[:got], err
+	return data[:bytesRead], err
 }
 
 // checkAnswers returns an error if the disk can read neither key file. Otherwise every restore point of one sector

@@ -216,10 +216,10 @@ func (be *Backend) badKeyFiles(ctx context.Context) (bad []string, bothMissing b
 		if len(bad) == 0 { // it does not matter whether other versions were unreadable
 			return nil, false, nil
 		}
-		// Unreadable versions have entries in contents too, so the search ends despite read errors. Such an error
-		// matters now, because it may have hidden the matching version. explain passes nil through.
 		if hasAllVersions(contents, maxVersions) {
-			return bad, len(contents) == 0, be.explain("read", keyFile, readErr)
+			bothMissing = len(contents) == 0 // even an unreadable version would have an entry
+			// Report the read error, if any: the version that we could not read may be the matching one.
+			return bad, bothMissing, be.explain("read", keyFile, readErr)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func filesBelow(folder string, entries []version) Files {
 	for _, entry := range entries {
 		// The backup never gives a file the name of a folder, so such an object is somebody else's.
 		isFileInFolder := strings.HasPrefix(entry.name, folder) && !isNamedLikeFolder(entry.name, folder)
-		if isFileInFolder && !entry.void { // void: a delete marker, or an untrusted version
+		if isFileInFolder && !entry.isMarkerOrUntrusted {
 			files[entry.name] = append(files[entry.name], plainSize(entry.size))
 		}
 	}

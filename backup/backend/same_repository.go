@@ -53,7 +53,8 @@ func (be *Backend) CheckEarlierWrites(ctx context.Context) error {
 	err := be.Probe(ctx) // looks for the files of the current batch
 	// An emptied bucket needs its key files back, so that the backup can start over. An empty folder is left alone,
 	// because it may be the mount point of a missing disk.
-	if errors.Is(err, ErrSwapped) && !be.OnDisk() {
+	isSwappedBucket := errors.Is(err, ErrSwapped) && !be.OnDisk()
+	if isSwappedBucket {
 		if writeErr := be.rewriteKeysIfEmptied(ctx); writeErr != nil {
 			return writeErr
 		}

@@ -56,8 +56,7 @@ func (e *edit) apply(tx *table.Txn) {
 	for _, id := range originalNodes {
 		table.Nodes.Delete(tx, id)
 	}
-	// The restored store gets a new admin key. om refuses to change that key while it has older keys for signing
-	// tokens.
+	// With the original's keys for signing tokens, om would refuse the restored store's new admin key.
 	forgetTokenKeys(tx)
 	e.registerBackupAsNode(tx)
 
@@ -265,7 +264,7 @@ func (e *edit) addToResult(container *ompb.ContainerInfo) {
 
 	// On a single machine, estimate which fraction of the free space the container will fill.
 	usableBytes := e.schemeOf(container).UsableSpace(e.Free)
-	e.Load += float64(container.UsedBytes) / float64(max(usableBytes, 1))
+	e.FractionOfFreeSpace += float64(container.UsedBytes) / float64(max(usableBytes, 1))
 }
 
 // schemeOf predicts with how many data and parity shards the new store will keep a container, which must not be empty.

@@ -41,14 +41,14 @@ type Options struct {
 
 // Result says what was restored.
 type Result struct {
-	Objects, Bytes    uint64     // versions, and bytes of all blocks
-	Lacking           uint64     // blocks that the backup does not have
-	MissingKeys       []string   // ids of encryption keys that objects need, and that no keyring has
-	RedundancyChanged []string   // buckets whose redundancy does not fit on the disks, and has become the default
-	Excluded          []string   // buckets that the backup has left out, and that are empty
-	SingleCopies      bool       // some data have one copy, and will not get more by themselves
-	Load              float64    // the share of the free space that the data will take; 0 for a cluster
-	IAM               *iam.State // without secrets
+	Objects, Bytes      uint64     // versions, and bytes of all blocks
+	Lacking             uint64     // blocks that the backup does not have
+	MissingKeys         []string   // ids of encryption keys that objects need, and that no keyring has
+	RedundancyChanged   []string   // buckets whose redundancy does not fit on the disks, and has become the default
+	Excluded            []string   // buckets that the backup has left out, and that are empty
+	SingleCopies        bool       // some data have one copy, and will not get more by themselves
+	FractionOfFreeSpace float64    // the share of the free space that the data will take; 0 for a cluster
+	IAM                 *iam.State // without secrets
 }
 
 // Restore creates om's directory from the metadata of a restore point, edited so that the new store reads its blocks
@@ -162,7 +162,7 @@ func restoreTimestamp(existing []backup.Point) time.Time {
 	const resolution = time.Microsecond // of a stored stamp
 	timestamp := time.Now()
 	for _, point := range existing {
-		existingStamp := point.Recovery()
+		existingStamp := point.StoreRestoredAt()
 		if justAfter := existingStamp.Add(resolution); justAfter.After(timestamp) {
 			timestamp = justAfter
 		}
@@ -176,27 +176,29 @@ type metadata struct {
 	repo     *backend.Backend
 	progress func(int)
 	points   []*backuppb.Point
-	file     int // the next one of the first point
+	nextFile int // the next one of the first point
 	rest     []byte
 }
 
-// Read returns the compressed metadata of all points as one stream.
+// Read returns the compressed metadata of all restore points as one stream. The metadata of a point consists of the
+// separate files that its field Metadata lists, followed by the bytes in MetadataEnd.
 func (m *metadata) Read(b []byte) (n int, err error) {
 	for len(m.rest) == 0 {
 		if len(m.points) == 0 {
 			return 0, io.EOF
 		}
 		p := m.points[0]
-		if m.file == len(p.Metadata) { // the end of the metadata is in the point's own file
+		if allFilesRead := m.nextFile == len(p.Metadata); allFilesRead {
 			m.rest = p.MetadataEnd
 			m.points = m.points[1:]
-			m.file = 0
+			m.nextFile = 0
 			continue
 		}
-		if m.rest, err = m.repo.ReadAll(m.ctx, p.Metadata[m.file].Name, int64(p.Metadata[m.file].Size)); err != nil {
+		file := p.Metadata[m.nextFile]
+		if m.rest, err = m.repo.ReadAll(m.ctx, file.Name, int64(file.Size)); err != nil {
 			return 0, err
 		}
-		m.file++
+		m.nextFile++
 	}
 	n = copy(b, m.rest)
 	m.rest = m.rest[n:]

@@ -99,9 +99,11 @@ func (w *spaceWatch) failIfOutOfSpace(ctx context.Context, c statusSource, left 
 	if err != nil {
 		return err
 	}
-	// Copies counts the copy jobs that are under way, and RoomBytes is the space for further objects.
-	mayContinue := status.Copies > 0 || status.RoomBytes >= left
-	if status.CheckFigures() != nil || mayContinue { // while om is down, the status lacks these figures
+	isCopying := status.Copies > 0
+	restFits := status.RoomBytes >= left
+	mayContinue := isCopying || restFits
+	figuresAreUnknown := status.CheckFigures() != nil // om is down
+	if figuresAreUnknown || mayContinue {
 		return nil
 	}
 	return ozerr.New(ozerr.DiskFull, "%s are only in the backup, and the disks that work have space for %s: "+

@@ -166,8 +166,9 @@ func (c *container) logEnd() int64 {
 // invalid record below that length is damage, and one above it is an interrupted write. The caller holds appendLock.
 func (c *container) appendMark() error {
 	c.mu.RLock()
-	// A mark is due if everything is synced, and records have been added since the last mark.
-	needsMark := c.durable == c.end && c.marked < c.durable
+	isFullySynced := c.durable == c.end
+	hasGrownSinceLastMark := c.markedDurable < c.durable
+	needsMark := isFullySynced && hasGrownSinceLastMark
 	c.mu.RUnlock()
 	if !needsMark {
 		return nil
@@ -178,6 +179,6 @@ func (c *container) appendMark() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.marked = end
+	c.markedDurable = end
 	return nil
 }

@@ -96,7 +96,7 @@ func (c *container) useCheckpoint(cp checkpoint, content []byte) {
 	// work without disk access.
 	var quarantinedRows []row
 	for _, r := range c.index.rows {
-		if _, ok := c.index.quarantined[r.local]; ok {
+		if _, ok := c.index.quarantined[r.blockID]; ok {
 			quarantinedRows = append(quarantinedRows, r)
 		}
 	}
@@ -171,13 +171,13 @@ func (c *container) readCheckpoint(visit pageVisitor) (checkpoint, error) {
 	}
 	header, err := scanCheckpoint(f, size, visit)
 	if err != nil {
-		return header, c.noteBadSector(f, err) // adds sectors.ErrBad if a bad sector was the cause
+		return header, c.annotateIfBadSector(f, err) // adds sectors.ErrBad if a bad sector was the cause
 	}
 	return header, nil
 }
 
-// noteBadSector adds sectors.ErrBad to the error of a read of the checkpoint f, if a bad sector was the cause.
-func (c *container) noteBadSector(f vfs.File, err error) error {
+// annotateIfBadSector adds sectors.ErrBad to the error of a read of the checkpoint f, if a bad sector was the cause.
+func (c *container) annotateIfBadSector(f vfs.File, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -188,7 +188,8 @@ func (c *container) noteBadSector(f vfs.File, err error) error {
 	return err
 }
 
-// loadCheckpoint returns the checkpoint and its index, if the checkpoint belongs to this log.
+// loadCheckpoint reads the container's checkpoint, which is the saved block index for the first cp.covered bytes of its
+// log. It fails if the checkpoint was written for another log.
 func (c *container) loadCheckpoint() (checkpoint, index, error) {
 	x := index{isShard: c.name.Shard != 0, stored: &storedIndex{}}
 	var rows []row

@@ -64,7 +64,7 @@ func parseCheckpointHeader(header []byte) (c checkpoint) {
 func appendRows(b []byte, rows ...row) []byte {
 	le := binary.LittleEndian
 	for _, r := range rows {
-		b = le.AppendUint64(b, r.local)
+		b = le.AppendUint64(b, r.blockID)
 		b = le.AppendUint64(b, r.location)
 		b = le.AppendUint32(b, r.length)
 		b = le.AppendUint32(b, r.crc)

@@ -74,7 +74,7 @@ func (s *Set) forbidCreation(ctx context.Context, id LogID) error {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.gone[id] = true
+		s.tombstones[id] = true
 		return nil
 	})
 }
@@ -83,7 +83,7 @@ func (s *Set) forbidCreation(ctx context.Context, id LogID) error {
 func (s *Set) planTombstone(id LogID) (target *disk, isNeeded bool, err error) {
 	s.mu.RLock()
 	logExists := s.byID[id] != nil || s.building[id] != nil
-	hasTombstone := s.gone[id]
+	hasTombstone := s.tombstones[id]
 	isStopping := s.closed
 	s.mu.RUnlock()
 
@@ -97,9 +97,9 @@ func (s *Set) planTombstone(id LogID) (target *disk, isNeeded bool, err error) {
 	return target, true, err
 }
 
-// close starts to close the container. It returns ErrClosing while unfinished blocks are being
-// written. Otherwise it makes the log durable, writes the checkpoint, and returns nil. Closing a
-// closed container does nothing.
+// close closes the container for writing, which may take several calls. The first call marks it as closing. While
+// clients are still writing blocks, close returns ErrClosing. Once those blocks are committed or abandoned, finishClose
+// makes the log durable and writes the checkpoint.
 func (c *container) close(ctx context.Context) error {
 	if err := c.lockAppend(ctx); err != nil {
 		return err
@@ -111,7 +111,7 @@ func (c *container) close(ctx context.Context) error {
 	if !c.currentState().isClosing() { // it is closed already, or unhealthy
 		return nil
 	}
-	if unfinished := c.dropIdle(c.opt.Now()); unfinished > 0 {
+	if unfinished := c.dropIdleAndCountRest(c.opt.Now()); unfinished > 0 {
 		return ErrClosing
 	}
 	return c.finishClose(ctx)
@@ -205,7 +205,7 @@ func (c *container) stopWrites(cause error) {
 	// Free the memory of the cached index pages, and of the chunks that were waiting to be appended.
 	c.pages.forget(c.index.stored)
 	for _, p := range c.pending {
-		c.freeRun(p, len(p.run))
+		c.freeBufferedChunks(p, len(p.run))
 	}
 	// writeErr is what writers are told. If the log had already failed, they keep getting that original error. Only
 	// errReplaced overrides it, because errReplaced sends the writers on to the new log.

@@ -353,7 +353,7 @@ func (c *container) recheckBadBlock(ctx context.Context) error {
 	if c.lastBadBlock == nil {
 		return nil
 	}
-	r, err := c.lookup(c.lastBadBlock.local, fromDisk)
+	r, err := c.lookup(c.lastBadBlock.blockID, fromDisk)
 	if errors.Is(err, ozerr.BlockNotFound) {
 		return nil
 	} else if err != nil {
@@ -375,17 +375,17 @@ func (s *Set) copyLive(ctx context.Context, to, c *container, throttle func(cont
 		if err == nil {
 			continue
 		}
-		if c.isGone(r.local) {
+		if c.isGone(r.blockID) {
 			continue // deleted in the meantime
 		}
 		if errors.Is(err, ozerr.ChecksumMismatch) {
 			c.lastBadBlock = new(r) // the next compaction verifies this block before it copies anything
-			c.opt.reportBadBlock(c.id, r.local, err)
+			c.opt.reportBadBlock(c.id, r.blockID, err)
 		}
 		return err
 	}
-	// If the log was found damaged meanwhile, its index may have lacked blocks. A healthy new log would hide that loss,
-	// which only a repair can find, by a comparison with om's list.
+	// If the old log has turned out to be damaged, the loop may have missed blocks. The new log would look healthy and
+	// hide the loss. So give up, and leave the container to a repair, which compares it with om's list of blocks.
 	if !c.healthy() {
 		return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
 	}

@@ -52,32 +52,32 @@ type container struct {
 	clock   *atomic.Uint64 // of the set
 	changed atomic.Uint64  // the clock at the last change to report
 
-	mu           sync.RWMutex
-	state        containerState // once the log is loaded or created, only the table of transitions changes it
-	writeErr     error          // what writers are told if the state is not writable; otherwise nil
-	stopCause    error          // why the state is stopped; otherwise nil
-	index        index
-	pending      map[uint64]*pending
-	writerHeard  time.Time     // of the last request for a pending block
-	committing   []*commit     // in log order, waiting for a sync
-	end          int64         // offset of the next record
-	durable      int64         // bytes that are synced
-	marked       int64         // bytes that the log itself says are durable
-	checkpointed int64         // bytes that the checkpoint file covers
-	writebackEnd int64         // bytes for which writeback has started
-	cached       cachedWrites  // large writes
-	allocated    int64         // bytes on the disk, when last measured
-	measuredEnd  int64         // end at that time
-	syncTarget   int64         // a caller waits for durable to reach this
-	syncing      bool          // the sync loop is running
-	dead         []deadRange   // to be punched
-	syncDone     chan struct{} // closed after each sync
-	loops        sync.WaitGroup
+	mu            sync.RWMutex
+	state         containerState // once the log is loaded or created, only the table of transitions changes it
+	writeErr      error          // what writers are told if the state is not writable; otherwise nil
+	stopCause     error          // why the state is stopped; otherwise nil
+	index         index
+	pending       map[uint64]*pending
+	writerHeard   time.Time     // of the last request for a pending block
+	committing    []*commit     // in log order, waiting for a sync
+	end           int64         // offset of the next record
+	durable       int64         // bytes that are synced
+	markedDurable int64         // bytes that the log itself says are durable
+	checkpointed  int64         // bytes that the checkpoint file covers
+	writebackEnd  int64         // bytes for which writeback has started
+	cached        cachedWrites  // large writes
+	allocated     int64         // bytes on the disk, when last measured
+	measuredEnd   int64         // end at that time
+	syncTarget    int64         // a caller waits for durable to reach this
+	syncing       bool          // the sync loop is running
+	dead          []deadRange   // to be punched
+	syncDone      chan struct{} // closed after each sync
+	loops         sync.WaitGroup
 }
 
 // pending is a block that is being written.
 type pending struct {
-	local   uint64
+	blockID uint64
 	length  uint64
 	sums    []uint32
 	pieces  []format.Piece
@@ -111,18 +111,18 @@ func (s *Set) newContainer(header format.FileHeader, disk *disk, file vfs.File) 
 		syncDone:    make(chan struct{}),
 
 		// In an empty log, all offsets point just past the header.
-		end:          format.NewLogSize,
-		durable:      format.NewLogSize,
-		marked:       format.NewLogSize,
-		checkpointed: format.NewLogSize,
-		writebackEnd: format.NewLogSize,
+		end:           format.NewLogSize,
+		durable:       format.NewLogSize,
+		markedDurable: format.NewLogSize,
+		checkpointed:  format.NewLogSize,
+		writebackEnd:  format.NewLogSize,
 	}
 	c.setHeader(header)
 	c.index.isShard = header.Shard != 0
 
 	// Logs are keyed by container id and shard number. To find all logs of a container, the Set tries each shard number
 	// that it has ever seen, so add this one.
-	s.shards.Store(name.Shard, nil)
+	s.seenShardNumbers.Store(name.Shard, nil)
 
 	// The logs of a disk share a cache. A random key keeps this file's entries apart from those of any other file, even
 	// an earlier log of the same container.

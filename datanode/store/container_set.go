@@ -101,14 +101,14 @@ type Set struct {
 	pages pageCache
 	clock *atomic.Uint64 // counts changes; shared with the containers
 
-	checkSoon chan struct{} // receives when the disks should be checked
-	picking   sync.Mutex    // held while a disk is picked; taken before mu
-	shards    sync.Map      // its keys are the LogID.Shard of all logs so far
+	checkSoon        chan struct{} // receives when the disks should be checked
+	picking          sync.Mutex    // held while a disk is picked; taken before mu
+	seenShardNumbers sync.Map      // its keys are the LogID.Shard of all logs so far
 
 	mu                 sync.RWMutex
 	locked             map[uint64]chan struct{} // ids that are being created or removed; closed when done
 	byID               map[LogID]*container
-	gone               map[LogID]bool       // ids that must not be created: removed, or closed before they were here
+	tombstones         map[LogID]bool       // ids that must not be created: removed, or closed before they were here
 	building           map[LogID]*container // replicas that are being created by a repair
 	spares             map[LogID][]*disk    // disks with an unused second log of a container
 	fullReportNeededAt uint64               // the clock when a container was last removed, or a disk failed
@@ -120,7 +120,7 @@ type Set struct {
 func Open(disks []Disk, opt Options) (*Set, error) {
 	s := &Set{
 		opt: opt, clock: new(atomic.Uint64), checkSoon: make(chan struct{}, 1), pages: newPageCache(opt.IndexMemory),
-		locked: map[uint64]chan struct{}{}, byID: map[LogID]*container{}, gone: map[LogID]bool{},
+		locked: map[uint64]chan struct{}{}, byID: map[LogID]*container{}, tombstones: map[LogID]bool{},
 		building: map[LogID]*container{}, spares: map[LogID][]*disk{},
 	}
 	// The clock counts changes. It begins at 1, because Reports takes 0 as a request for all containers.
@@ -302,7 +302,7 @@ func (s *Set) List(ctx context.Context, req *dnpb.ListBlocksRequest) (*dnpb.List
 	}
 	resp := &dnpb.ListBlocksResponse{Truncated: len(rows) > limit}
 	for _, r := range rows[:min(len(rows), limit)] {
-		resp.Blocks = append(resp.Blocks, &dnpb.StoredBlock{Local: r.local, Length: uint64(r.length), Crc32C: r.crc})
+		resp.Blocks = append(resp.Blocks, &dnpb.StoredBlock{Local: r.blockID, Length: uint64(r.length), Crc32C: r.crc})
 	}
 	return resp, nil
 }

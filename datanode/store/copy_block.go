@@ -47,7 +47,7 @@ const (
 //
 // importBlock does not wait for a sync. Until the log is synced, readers still see any earlier block with the same id.
 func (c *container) importBlock(ctx context.Context, block Block, hasCRC bool, read reader) error {
-	progress := &pending{local: block.Local} // tracks the chunks written so far
+	progress := &pending{blockID: block.Local} // tracks the chunks written so far
 	job := blockImport{to: c, block: block, hasCRC: hasCRC, read: read, written: progress}
 	// Copy in runs of a few megabytes, between which other copies get to use the disk.
 	for !job.isComplete && !job.isDeleted {
@@ -83,7 +83,7 @@ func (b *blockImport) copyNextRun(ctx context.Context) error {
 
 	runEnd := b.written.length + runBytes
 	for !b.isComplete && b.written.length < runEnd {
-		// Small blocks take no turns, so many chunks may still be headed for this disk. importStep caps their number.
+		// importStep limits how many chunks, of large and small blocks alike, are copied to this disk at once.
 		err := disk.importStep(ctx, func() error { return b.copyNextChunk(ctx) })
 		if err != nil || b.isDeleted {
 			b.to.discardPending(b.written)
@@ -132,7 +132,7 @@ func (b *blockImport) copyNextChunk(ctx context.Context) error {
 // importedChunk returns a write of a repair. The block is verified when it is complete.
 func importedChunk(b Block, off uint64, data []byte, sums []uint32, last bool) *incoming {
 	return &incoming{
-		local: b.Local, offset: off, data: data, sums: sums, crc: crc32c.Whole(sums, format.Unit, int64(len(data))),
+		blockID: b.Local, offset: off, data: data, sums: sums, crc: crc32c.Whole(sums, format.Unit, int64(len(data))),
 		commit: last, blockLength: b.Length, blockCRC: b.CRC,
 	}
 }
@@ -161,11 +161,11 @@ func (c *container) importChunk(ctx context.Context, soFar *pending,
 	defer c.unlockAppend()
 
 	// The block's index row may be on disk. Load it, because index.get sees only the rows in memory.
-	if err := c.pinRows(chunk.local); err != nil {
+	if err := c.pinRows(chunk.blockID); err != nil {
 		return nil, false, err
 	}
 	c.mu.RLock()
-	existing, isIndexed := c.index.get(chunk.local)
+	existing, isIndexed := c.index.get(chunk.blockID)
 	state := c.state
 	writeErr := c.writeErr
 	c.mu.RUnlock()
@@ -227,7 +227,8 @@ func (c *container) verify(ctx context.Context, r row, buf []byte, take func(off
 	return nil
 }
 
-// readVerified reads whole units of a block from offset off and checks them.
+// readVerified fills data from offset off of a block, and verifies it against the manifest, which has one checksum for
+// every format.Unit bytes. The range must consist of whole units.
 func (c *container) readVerified(m format.Manifest, off uint64, data []byte) error {
 	if err := readPieces(c.file, m.Pieces, off, data); err != nil {
 		return c.readError(err)
@@ -293,6 +294,6 @@ func (c *container) copyBlock(ctx context.Context, from *container, indexRow row
 		return buf[:size], sums, err
 	}
 
-	block := Block{Local: indexRow.local, Length: uint64(indexRow.length), CRC: indexRow.crc}
+	block := Block{Local: indexRow.blockID, Length: uint64(indexRow.length), CRC: indexRow.crc}
 	return c.importBlock(ctx, block, crcKnown, readChunk)
 }

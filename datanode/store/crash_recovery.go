@@ -55,7 +55,7 @@ func (s *Set) openOne(id LogID, disk *disk, has foundFiles) error {
 // the files that are left.
 func (s *Set) loadTombstone(id LogID, disk *disk, has foundFiles) error {
 	s.mu.Lock()
-	s.gone[id] = true
+	s.tombstones[id] = true
 	s.mu.Unlock()
 
 	hasLeftovers := has.log || has.idx || has.bad
@@ -194,8 +194,7 @@ func (c *container) load(has foundFiles) error {
 // loadIndex builds the index at startup. It begins with the checkpoint, which covers the log up to checkpointEnd, and
 // replays the records after that offset. Without a usable checkpoint, it replays the whole log.
 //
-// If a read error leaves the index incomplete, leaveUnread makes all lookups fail, so that no block is wrongly reported
-// as absent.
+// If a read error leaves the index incomplete, all lookups will fail, so that no block is wrongly reported as absent.
 func (c *container) loadIndex(hasCheckpoint bool) (scan format.Result, checkpointEnd int64, err error) {
 	c.checkpointed = format.FileHeaderSize // without a checkpoint, the replay begins right after the header
 	var checkpointErr error
@@ -262,11 +261,9 @@ func (c *container) restoreOffsets(scan format.Result) {
 	c.end = scan.End
 	c.writebackEnd = scan.End
 
-	// c.marked is the offset up to which the files themselves state that the log was synced. The scan reports this
-	// offset as Checked, because it had to check payloads only from there on. If the log has lost its tail, the offset
-	// can lie beyond the end.
+	// The files record how far the log was synced. If the log has since lost its tail, that offset lies beyond the end.
 	recordedAsSynced := scan.Checked
-	c.marked = min(recordedAsSynced, scan.End)
+	c.markedDurable = min(recordedAsSynced, scan.End)
 }
 
 // keepAsDamaged marks a log as unhealthy because the scan at startup has found damage. checkpointEnd is the length that
@@ -355,7 +352,7 @@ func (c *container) replay(from int64) (format.Result, error) {
 	}
 	for _, change := range replayed.rows {
 		if change.deleted() {
-			c.index.remove(change.local)
+			c.index.remove(change.blockID)
 		} else {
 			c.index.replace(change)
 		}

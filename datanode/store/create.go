@@ -43,7 +43,7 @@ func (s *Set) diskFor(id LogID) (*disk, error) {
 	s.mu.RLock()
 	// A tombstone keeps a late write from bringing back what was removed or closed. The tombstone of a whole container
 	// covers all its shards.
-	hasTombstone := s.gone[id] || s.gone[wholeContainer]
+	hasTombstone := s.tombstones[id] || s.tombstones[wholeContainer]
 	// A copy that a repair is building is closed to clients from the beginning.
 	isBeingBuilt := s.building[id] != nil
 	s.mu.RUnlock()

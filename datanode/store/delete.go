@@ -122,7 +122,7 @@ func (s *Set) removeLocked(c *container) error {
 
 	s.mu.Lock()
 	delete(s.byID, c.name)
-	s.gone[c.name] = true
+	s.tombstones[c.name] = true
 	// om learns of a removal only from a full report, by noticing that the container is missing.
 	s.fullReportNeededAt = s.clock.Add(1)
 	s.mu.Unlock()
@@ -193,8 +193,8 @@ func (s *Set) DeleteContainer(ctx context.Context, id LogID) error {
 
 // delete durably records the deletion of the blocks with the given ids, and then frees their disk space. Unknown ids
 // are recorded too, so that a write that arrives after the deletion is refused.
-func (c *container) delete(ctx context.Context, locals []uint64) error {
-	deleted, syncEnd, err := c.appendDeletes(ctx, locals)
+func (c *container) delete(ctx context.Context, blockIDs []uint64) error {
+	deleted, syncEnd, err := c.appendDeletes(ctx, blockIDs)
 	if err != nil {
 		return err
 	}
@@ -255,17 +255,17 @@ func (c *container) recordDeletions(locals []uint64) ([]row, error) {
 	return committed, nil
 }
 
-// undeleted returns those ids that have no delete record yet, sorted and without duplicates. It looks only in memory,
-// so the caller must have loaded the rows with pinRows.
-func (c *container) undeleted(locals []uint64) []uint64 {
+// undeleted returns those block ids that have no delete record yet, sorted and without duplicates. That includes ids
+// that the container has never seen. It looks only in memory, so the caller must have loaded the rows with pinRows.
+func (c *container) undeleted(blockIDs []uint64) []uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	fresh := make([]uint64, 0, len(locals))
-	for _, local := range locals {
-		if r, ok := c.index.get(local); !ok || !r.deleted() {
-			fresh = append(fresh, local)
+	remaining := make([]uint64, 0, len(blockIDs))
+	for _, id := range blockIDs {
+		if r, ok := c.index.get(id); !ok || !r.deleted() {
+			remaining = append(remaining, id)
 		}
 	}
-	slices.Sort(fresh)
-	return slices.Compact(fresh)
+	slices.Sort(remaining)
+	return slices.Compact(remaining)
 }

@@ -136,8 +136,10 @@ func (d *disk) addToCheckHistory(failed bool, maxLength int) (failures, total in
 	return failures, len(d.checkFailed)
 }
 
-// check writes, syncs, reads back and removes a file. It bypasses the monitored file system, in which a single error
-// would isolate the disk. So it registers itself with startOp, and IsolateHanging still notices if it hangs.
+// check tests the disk: it writes, syncs, reads back and removes a file.
+//
+// It uses unmonitoredFS, because on the normal file system a single error would take the disk out of service. A check
+// that hangs must still be noticed, so startOp registers it with the watchdog (IsolateHanging).
 func (d *disk) check(file string, size int) error {
 	defer d.startOp()()
 	if err := d.checkMounted(); err != nil {
@@ -211,8 +213,10 @@ const (
 	diskResponds = false
 )
 
-// isolate takes the disk out of use until the next start. With hanging set, all callers
-// that wait for it return, and nothing uses the disk again.
+// isolate marks the disk as failed until the next start. Only the first failure is recorded and reported.
+//
+// A failed disk takes no writes, but may still serve reads. If it is hanging, reads stop too, and closing d.hung wakes
+// all callers that are waiting for the disk.
 func (d *disk) isolate(err error, hanging bool) {
 	d.mu.Lock()
 	first := d.failed == nil

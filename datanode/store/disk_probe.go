@@ -60,8 +60,8 @@ func (d *disk) testSpeed(ctx context.Context, bytes int) error {
 	return ozerr.Wrap(ozerr.DiskFailed, err, "disk %s", d.Dir)
 }
 
-// probe returns an error if the disk is not mounted or, with write, cannot store a file of size bytes. It leaves the
-// decision to isolate the disk to a regular check, which it requests.
+// probe checks that the disk is mounted and, if write is set, that it can store a file of size bytes. A failed probe
+// does not take the disk out of use. It only triggers the regular health check, which makes that decision.
 func (d *disk) probe(ctx context.Context, write bool, size int) error {
 	if d.checkFileMu.LockContext(ctx) != nil {
 		return ozerr.Ended(ctx, "waiting for a check of the disk")

@@ -10,17 +10,19 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 )
 
-// callWithLimit runs call with a time limit, so that a client can tell a slow disk from one that hangs. limit is in
-// milliseconds, and 0 means none. At the limit, the error is ozerr.InProgress if the log's disk has completed any
-// operation meanwhile. The client then repeats its request. Otherwise the error is the timeout.
-func (s *Set) callWithLimit(ctx context.Context, id LogID, limit uint32, call func(context.Context) error) error {
-	if limit == 0 {
+// callWithLimit runs call with a time limit, unless limitMs is 0.
+//
+// When the time is up, the error tells the client whether the log's disk is slow or hangs. A disk that has completed
+// any operation meanwhile is only slow: the client gets ozerr.InProgress, and repeats its request. Otherwise the
+// client gets the timeout.
+func (s *Set) callWithLimit(ctx context.Context, id LogID, limitMs uint32, call func(context.Context) error) error {
+	if limitMs == 0 {
 		return call(ctx)
 	}
 	start := time.Now()
-	limited, cancel := context.WithTimeout(ctx, time.Duration(limit)*time.Millisecond)
+	limitedCtx, cancel := context.WithTimeout(ctx, time.Duration(limitMs)*time.Millisecond)
 	defer cancel()
-	err := call(limited)
+	err := call(limitedCtx)
 	reachedLimit := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
 	if reachedLimit && s.workedSince(id, start) {
 		return ozerr.New(ozerr.InProgress, "the disk of %v is still working on earlier requests", id)

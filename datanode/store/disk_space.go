@@ -72,9 +72,9 @@ func (d *disk) lastSpace() (capacity, free uint64) {
 	return d.usage.Capacity, d.usage.Free - min(d.usage.Free, d.reserveOf(d.usage))
 }
 
-// workOf classifies a write to the given block. The class decides how much of the disk's reserved space the write may
-// use when the disk is nearly full.
-func (c *container) workOf(block *pending, in *incoming) diskspace.Work {
+// spacePriorityOf classifies a write to the given block. The class decides how much of the disk's reserved space the
+// write may use when the disk is nearly full.
+func (c *container) spacePriorityOf(block *pending, in *incoming) diskspace.Work {
 	// A log that will replace an old one on the same disk may borrow from the reserve, because removing the old log
 	// pays the space back. borrowLimit is the size to which the new log may grow in this way. The class for borrowing
 	// is called Compaction, although repairs can borrow too.
@@ -102,7 +102,9 @@ func (c *container) workOf(block *pending, in *incoming) diskspace.Work {
 }
 
 // queryUsage refreshes d.usage. The query runs in the background, because statfs can hang, and concurrent callers share
-// it. The caller holds d.mu, which queryUsage releases while it waits.
+// it. If the query is slow but an earlier result is cached, the error is errStaleUsage.
+//
+// The caller holds d.mu, which queryUsage releases while it waits.
 func (d *disk) queryUsage() error {
 	hasCachedUsage := !d.usageAt.IsZero()
 	query := d.query
@@ -176,7 +178,8 @@ func (d *disk) takeSpace(size int64, work diskspace.Work) error {
 		return err
 	}
 
-	// A compaction needs its space only until it removes the old log, so we book that space as a loan from the reserve.
+	// A compaction's temporary copy of a log must not crowd out other writers. So the reserve that they must leave free
+	// shrinks by d.borrowed.
 	if work == diskspace.Compaction {
 		d.borrowed.Add(uint64(size))
 	}

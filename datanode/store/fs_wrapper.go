@@ -20,20 +20,21 @@ type monitored struct {
 // only used the page cache, and do not show that the disk works.
 const deviceTime = time.Millisecond
 
-// startOp records an operation until end is called.
+// startOp registers a file operation as running until end is called. From these records the disk knows how busy it is,
+// how long its oldest operation has been running, and when it last made progress.
 func (d *disk) startOp() (end func()) {
 	d.opsMu.Lock()
 	defer d.opsMu.Unlock()
 	d.opSeq++
-	n := d.opSeq
+	opID := d.opSeq
 	start := time.Now()
 	wasBusy := len(d.ops) > 0
 	d.load.advance(start, wasBusy)
-	d.ops[n] = start
+	d.ops[opID] = start
 	return func() {
 		d.opsMu.Lock()
 		defer d.opsMu.Unlock()
-		delete(d.ops, n)
+		delete(d.ops, opID)
 		now := time.Now()
 		d.load.advance(now, true)         // the disk was busy until now, at least with this operation
 		if now.Sub(start) >= deviceTime { // a quicker operation has only used the page cache

@@ -25,7 +25,7 @@ func FuzzParseCheckpoint(f *testing.F) {
 		c, err := scanCheckpoint(bytes.NewReader(b), int64(len(b)), func(page []byte) { rows = parseRows(rows, page) })
 		return encode(c, rows...), err
 	}
-	file := encode(good, newRow(1, 64, true, 10, 11), row{local: 2})
+	file := encode(good, newRow(1, 64, true, 10, 11), row{blockID: 2})
 	for _, seal := range []bool{false, true} {
 		f.Add(bytes.Clone(file), seal)
 		f.Add(bytes.Clone(file)[:checkpointHeaderSize], seal)

@@ -9,14 +9,14 @@ import (
 
 // row is the index entry of a block, 24 bytes.
 type row struct {
-	local    uint64
+	blockID  uint64
 	location uint64 // see the package comment
 	length   uint32
 	crc      uint32
 }
 
 func newRow(local uint64, off int64, whole bool, length uint64, crc uint32) row {
-	r := row{local: local, location: uint64(off), length: uint32(length), crc: crc}
+	r := row{blockID: local, location: uint64(off), length: uint32(length), crc: crc}
 	if whole {
 		r.location |= 1
 	}
@@ -51,7 +51,7 @@ type index struct {
 // is the finalizer of SplitMix64, applied to the id, and again together with length and
 // checksum.
 func (r row) digest() uint64 {
-	return mix(mix(r.local) ^ (uint64(r.length)<<32 | uint64(r.crc)))
+	return mix(mix(r.blockID) ^ (uint64(r.length)<<32 | uint64(r.crc)))
 }
 
 func mix(z uint64) uint64 {
@@ -82,10 +82,10 @@ func (x *index) subtractFromTotals(r row) {
 	x.content -= x.digestOf(r)
 }
 
-func byLocal(r row, local uint64) int { return cmp.Compare(r.local, local) }
+func byBlockID(r row, local uint64) int { return cmp.Compare(r.blockID, local) }
 
 func (x *index) get(local uint64) (row, bool) {
-	i, ok := slices.BinarySearchFunc(x.rows, local, byLocal)
+	i, ok := slices.BinarySearchFunc(x.rows, local, byBlockID)
 	if !ok {
 		return row{}, false
 	}
@@ -95,7 +95,7 @@ func (x *index) get(local uint64) (row, bool) {
 // put adds a committed block. It does nothing if the id is known: a deleted block must not
 // return.
 func (x *index) put(r row) {
-	i, ok := slices.BinarySearchFunc(x.rows, r.local, byLocal)
+	i, ok := slices.BinarySearchFunc(x.rows, r.blockID, byBlockID)
 	if ok {
 		return
 	}
@@ -106,7 +106,7 @@ func (x *index) put(r row) {
 // replace adds a committed block, and returns the row of the block with the same id that it has replaced, if any. It
 // does nothing if the id was deleted, because a deleted block must not return.
 func (x *index) replace(r row) (old row, replaced bool) {
-	i, ok := slices.BinarySearchFunc(x.rows, r.local, byLocal)
+	i, ok := slices.BinarySearchFunc(x.rows, r.blockID, byBlockID)
 	if !ok {
 		x.put(r)
 		return row{}, false
@@ -117,7 +117,7 @@ func (x *index) replace(r row) (old row, replaced bool) {
 	}
 	x.rows[i] = r
 	// The totals do not include blocks in quarantine.
-	if _, isInQuarantine := x.quarantined[r.local]; !isInQuarantine {
+	if _, isInQuarantine := x.quarantined[r.blockID]; !isInQuarantine {
 		x.subtractFromTotals(old)
 		x.addToTotals(r)
 	}
@@ -150,12 +150,13 @@ func (x *index) quarantine(startTimes map[uint64]int64) {
 	}
 }
 
-// remove marks a block as deleted, known or not, and returns its previous row.
-// A row with nothing but the id stands for a deleted block.
-func (x *index) remove(local uint64) (old row, existed bool) {
-	i, ok := slices.BinarySearchFunc(x.rows, local, byLocal)
-	if !ok {
-		x.rows = slices.Insert(x.rows, i, row{local: local})
+// remove marks a block as deleted, and returns its previous row. An unknown block is marked too, so that a write that
+// arrives after the deletion is refused. wasStored is false if the block was unknown or already deleted.
+func (x *index) remove(blockID uint64) (old row, wasStored bool) {
+	tombstone := row{blockID: blockID} // a row with nothing but the id
+	i, hasRow := slices.BinarySearchFunc(x.rows, blockID, byBlockID)
+	if !hasRow {
+		x.rows = slices.Insert(x.rows, i, tombstone)
 		x.deleted++
 		return row{}, false
 	}
@@ -163,12 +164,12 @@ func (x *index) remove(local uint64) (old row, existed bool) {
 	if old.deleted() {
 		return old, false
 	}
-	if _, isInQuarantine := x.quarantined[local]; isInQuarantine {
-		delete(x.quarantined, local) // the totals do not include blocks in quarantine
+	if _, isInQuarantine := x.quarantined[blockID]; isInQuarantine {
+		delete(x.quarantined, blockID) // the totals do not include blocks in quarantine
 	} else {
 		x.subtractFromTotals(old)
 	}
-	x.rows[i] = row{local: local}
+	x.rows[i] = tombstone
 	x.deleted++
 	return old, true
 }
@@ -197,15 +198,15 @@ func (x *index) countAll(rows []row) {
 func localsOf(rows []row) []uint64 {
 	locals := make([]uint64, len(rows))
 	for i, r := range rows {
-		locals[i] = r.local
+		locals[i] = r.blockID
 	}
 	return locals
 }
 
 // between returns the part of sorted rows with ids from first to last.
 func between(rows []row, first, last uint64) []row {
-	from, _ := slices.BinarySearchFunc(rows, first, byLocal)
-	to, isThere := slices.BinarySearchFunc(rows, last, byLocal)
+	from, _ := slices.BinarySearchFunc(rows, first, byBlockID)
+	to, isThere := slices.BinarySearchFunc(rows, last, byBlockID)
 	if isThere {
 		to++
 	}
@@ -216,7 +217,7 @@ func between(rows []row, first, last uint64) []row {
 func merge(newer, older []row) []row {
 	all := make([]row, 0, len(newer)+len(older))
 	for _, r := range newer {
-		before, isThere := slices.BinarySearchFunc(older, r.local, byLocal)
+		before, isThere := slices.BinarySearchFunc(older, r.blockID, byBlockID)
 		all = append(all, older[:before]...)
 		all = append(all, r)
 		older = older[before:]
@@ -241,7 +242,7 @@ func (b *builder) add(f format.Found) error {
 		b.rows = append(b.rows, newRow(f.Local, f.Off, f.Type == format.Whole, f.BlockLength, f.BlockCRC))
 	case format.Delete:
 		for _, local := range f.Deleted() {
-			b.rows = append(b.rows, row{local: local})
+			b.rows = append(b.rows, row{blockID: local})
 		}
 	}
 	return nil
@@ -253,7 +254,7 @@ func (b *builder) build() index {
 	// CompactFunc keeps the first row of each id, so the winner must come first.
 	slices.Reverse(b.rows) // latest first, which the stable sort preserves
 	slices.SortStableFunc(b.rows, byIDWithDeletionsFirst)
-	x := index{rows: slices.CompactFunc(b.rows, func(a, b row) bool { return a.local == b.local })}
+	x := index{rows: slices.CompactFunc(b.rows, func(a, b row) bool { return a.blockID == b.blockID })}
 	x.isShard = b.isShard
 	x.countAll(x.rows)
 	return x
@@ -262,8 +263,8 @@ func (b *builder) build() index {
 // byIDWithDeletionsFirst orders rows by id. Among the rows of one id, deletions come first.
 func byIDWithDeletionsFirst(a, b row) int {
 	switch {
-	case a.local != b.local:
-		return cmp.Compare(a.local, b.local)
+	case a.blockID != b.blockID:
+		return cmp.Compare(a.blockID, b.blockID)
 	case a.deleted() == b.deleted():
 		return 0
 	case a.deleted():

@@ -24,8 +24,7 @@ func (c *container) rowOf(blockID uint64, allowed source) (_ row, found bool, _ 
 		checkpoint := c.index.stored
 		c.mu.RUnlock()
 		if isInMemory || checkpoint == nil {
-			// A log that could not be read at startup ends up here, because leaveUnread has emptied its index. loadErr,
-			// which is otherwise nil, keeps the caller from concluding that the block does not exist.
+			// A log that failed to load has an empty index. Return that failure, if any, rather than "no such block".
 			return recent, isInMemory, c.loadErr
 		}
 
@@ -36,29 +35,29 @@ func (c *container) rowOf(blockID uint64, allowed source) (_ row, found bool, _ 
 		if err != nil {
 			return row{}, false, err
 		}
-		if i, ok := slices.BinarySearchFunc(page, blockID, byLocal); ok {
+		if i, ok := slices.BinarySearchFunc(page, blockID, byBlockID); ok {
 			return page[i], true, nil
 		}
 		return row{}, false, nil
 	}
 }
 
-// awaitRow returns the row of a block, and whether there is one. Unlike rowOf, it returns when ctx ends, even if the
-// disk hangs. That costs a goroutine, so it tries the memory first.
-func (c *container) awaitRow(ctx context.Context, local uint64) (row, bool, error) {
-	if r, known, err := c.rowOf(local, fromMemory); err != vfs.ErrNotCached {
-		return r, known, err
+// awaitRow looks up a block in the container's index, and reports whether it has a row there. It returns when ctx ends,
+// even if the disk hangs. For that, useIndex has to read the disk in another goroutine, so memory is tried first.
+func (c *container) awaitRow(ctx context.Context, blockID uint64) (row, bool, error) {
+	if r, found, err := c.rowOf(blockID, fromMemory); err != vfs.ErrNotCached {
+		return r, found, err
 	}
 	var r row
-	var known bool
+	var found bool
 	err := c.useIndex(ctx, func() (err error) {
-		r, known, err = c.rowOf(local, fromDisk)
+		r, found, err = c.rowOf(blockID, fromDisk)
 		return err
 	})
 	if err != nil { // after a timeout the function above may still be running, so r must not be read
 		return row{}, false, err
 	}
-	return r, known, nil
+	return r, found, nil
 }
 
 // useIndex runs read, a function that reads the index file, without the risk of blocking on a hanging disk. If ctx ends
@@ -125,17 +124,17 @@ func (c *container) pinRows(blockIDs ...uint64) error {
 	return nil
 }
 
-// notInMemory returns those of the ids that must be looked up in the checkpoint, sorted and without duplicates.
-// Without a checkpoint there are none, because all rows are in memory.
-func (c *container) notInMemory(locals []uint64) (rest []uint64) {
+// notInMemory returns the block ids whose index rows are not in memory, and must be looked up in the checkpoint file.
+// The result is sorted and has no duplicates.
+func (c *container) notInMemory(blockIDs []uint64) (rest []uint64) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if c.index.stored == nil {
-		return nil
+	if hasCheckpoint := c.index.stored != nil; !hasCheckpoint {
+		return nil // all rows are in memory
 	}
-	for _, local := range locals {
-		if _, inMemory := c.index.get(local); !inMemory {
-			rest = append(rest, local)
+	for _, blockID := range blockIDs {
+		if _, inMemory := c.index.get(blockID); !inMemory {
+			rest = append(rest, blockID)
 		}
 	}
 	slices.Sort(rest)
@@ -176,13 +175,13 @@ func (x *index) copyBatch(firstID, maxID uint64) (batch []row, lastID uint64) {
 	lastID = maxID
 	if len(batch) > pageRows {
 		batch = batch[:pageRows]
-		lastID = batch[pageRows-1].local
+		lastID = batch[pageRows-1].blockID
 	}
 	return slices.Clone(batch), lastID
 }
 
-// allRows yields the rows with ids above after in order, also those of deleted blocks, and ends after an error. It may
-// read the disk, and holds no lock while it yields.
+// allRows iterates over the container's index in the order of block ids, starting at after+1. It includes deleted
+// blocks, and stops at the first error. It may read the disk, and holds no lock while it yields.
 func (c *container) allRows(after uint64) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		for after < math.MaxUint64 {
@@ -211,7 +210,7 @@ func (c *container) selectRows(ctx context.Context, after, last uint64, limit in
 			if err != nil {
 				return err
 			}
-			if r.local > last || len(rows) == limit {
+			if r.blockID > last || len(rows) == limit {
 				return nil
 			}
 			if isWanted(r) {
@@ -240,6 +239,6 @@ func (c *container) selectAllRows(ctx context.Context, isWanted func(row) bool) 
 func (c *container) isLive(r row) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	_, isInQuarantine := c.index.quarantined[r.local]
+	_, isInQuarantine := c.index.quarantined[r.blockID]
 	return !r.deleted() && !isInQuarantine
 }

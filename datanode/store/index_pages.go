@@ -160,12 +160,14 @@ func (c *container) readPage(x *storedIndex, n int) ([]row, error) {
 		return nil, err
 	}
 	defer f.Close()
-	page := make([]byte, min(pageRows, x.rows-n*pageRows)*rowSize)
+	rowsInPage := min(pageRows, x.rows-n*pageRows)
+	page := make([]byte, rowsInPage*rowSize)
 	if err := format.ReadFull(f, page, checkpointHeaderSize+int64(n)*pageBytes); err != nil {
 		return nil, err
 	}
 	if crc32c.Sum(page) != x.pages[n].crc {
-		return nil, c.noteBadSector(f, fmt.Errorf("%w: checksum of page %d of the checkpoint", format.ErrInvalid, n))
+		return nil, c.annotateIfBadSector(f,
+			fmt.Errorf("%w: checksum of page %d of the checkpoint", format.ErrInvalid, n))
 	}
 	return parseRows(nil, page), nil
 }

@@ -82,7 +82,7 @@ func (c *container) addUnknownRows(ctx context.Context, rows []row) error {
 	}
 	defer c.unlockAppend()
 	for _, r := range rows {
-		_, known, err := c.rowOf(r.local, fromDisk)
+		_, known, err := c.rowOf(r.blockID, fromDisk)
 		if err != nil {
 			return err
 		}

@@ -54,7 +54,7 @@ const (
 // includeUnfinished adds the logs that a repair is still creating.
 func (s *Set) logsOf(container uint64, includeUnfinished bool) (ids []LogID) {
 	// Logs can be looked up only by container and shard. So try every shard number seen since the start.
-	for shard := range s.shards.Range {
+	for shard := range s.seenShardNumbers.Range {
 		id := LogID{container, shard.(dnpb.Shard)}
 		if c, _ := s.search(id, includeUnfinished); c != nil {
 			ids = append(ids, id)

@@ -60,7 +60,7 @@ func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, e
 	state := c.currentState()
 
 	// Give up on uncommitted blocks whose writers have gone silent.
-	stillBeingWritten := c.dropIdle(now)
+	stillBeingWritten := c.dropIdleAndCountRest(now)
 	if !state.isWritable() {
 		return false, nil
 	}
@@ -81,9 +81,9 @@ func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, e
 	return false, errors.Join(checkpointErr, markErr)
 }
 
-// dropIdle drops uncommitted blocks that were not written to for Options.Idle, or
+// dropIdleAndCountRest drops uncommitted blocks that were not written to for Options.Idle, or
 // ClosingIdle, and returns how many are left. The caller holds appendLock.
-func (c *container) dropIdle(now time.Time) (left int) {
+func (c *container) dropIdleAndCountRest(now time.Time) (left int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cutoff := now.Add(-c.opt.Idle)

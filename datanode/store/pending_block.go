@@ -35,7 +35,7 @@ func (in *incoming) replacesEndOf(block *pending) bool {
 func (p *pending) cutAt(length uint64) (shortened *pending, cutOff []format.Piece) {
 	kept, cutOff := splitPieces(p.pieces, length)
 	keptSums := slices.Clone(p.sums[:length/format.Unit])
-	return &pending{local: p.local, length: length, sums: keptSums, pieces: kept}, cutOff
+	return &pending{blockID: p.blockID, length: length, sums: keptSums, pieces: kept}, cutOff
 }
 
 // checkNext returns an error unless the request is a valid next step for the unfinished block p. A valid request either
@@ -46,7 +46,7 @@ func (p *pending) checkNext(in *incoming) (hasNewData bool, err error) {
 		// The writer believes that it has sent bytes, but we have none. A restart, for example, drops unfinished
 		// blocks.
 		if in.blockLength > 0 && p.length == 0 {
-			return false, ozerr.New(ozerr.BlockNotFound, "no bytes of block %d were written", in.local)
+			return false, ozerr.New(ozerr.BlockNotFound, "no bytes of block %d were written", in.blockID)
 		}
 		return false, nil
 	}
@@ -86,16 +86,16 @@ func (in *incoming) repeatsLastChunkOf(block *pending) bool {
 func (p *pending) checkChunkOffset(in *incoming) error {
 	switch {
 	case in.offset < p.length:
-		return ozerr.New(ozerr.BlockConflict, "block %d has different bytes at offset %d", in.local, in.offset)
+		return ozerr.New(ozerr.BlockConflict, "block %d has different bytes at offset %d", in.blockID, in.offset)
 	case in.offset > 0 && p.length == 0:
 		return ozerr.New(ozerr.BlockNotFound, "block %d: write at offset %d, but no earlier bytes are stored",
-			in.local, in.offset)
+			in.blockID, in.offset)
 	case in.offset > p.length:
 		return ozerr.New(ozerr.InvalidRequest, "block %d has %d bytes, got a write at offset %d",
-			in.local, p.length, in.offset)
+			in.blockID, p.length, in.offset)
 	case in.offset%format.Unit != 0: // each checksum covers one unit, and must not span two chunks
 		return ozerr.New(ozerr.InvalidRequest, "block %d: the length of the chunk before offset %d is not a "+
-			"multiple of %d", in.local, in.offset, format.Unit)
+			"multiple of %d", in.blockID, in.offset, format.Unit)
 	}
 	return nil
 }
@@ -126,13 +126,13 @@ func (c *container) checkCommit(block *pending, in *incoming) (manifest format.M
 		}
 	} else if in.blockLength != block.length {
 		return manifest, ozerr.New(ozerr.BlockConflict, "block %d has %d bytes, not %d",
-			in.local, block.length, in.blockLength)
+			in.blockID, block.length, in.blockLength)
 	}
 
 	// Combine the checksums of the block's parts into the checksum of the whole block.
 	if actual := crc32c.Whole(manifest.Sums, format.Unit, int64(manifest.Length)); actual != in.blockCRC {
 		return manifest, ozerr.New(ozerr.ChecksumMismatch, "block %d sums to %08x, not %08x",
-			in.local, actual, in.blockCRC)
+			in.blockID, actual, in.blockCRC)
 	}
 	return manifest, nil
 }
@@ -155,7 +155,7 @@ func (c *container) truncateSums(block *pending, in *incoming) ([]uint32, error)
 		return nil, err
 	}
 	if crc32c.Sum(lastUnit) != block.sums[wholeUnits] {
-		err := ozerr.New(ozerr.ChecksumMismatch, "container %d: uncommitted block %d is damaged", c.id, block.local)
+		err := ozerr.New(ozerr.ChecksumMismatch, "container %d: uncommitted block %d is damaged", c.id, block.blockID)
 		c.markDamaged(err)
 		return nil, err
 	}

@@ -45,8 +45,8 @@ func (c *container) dropPending(block *pending) {
 	if block == nil {
 		return
 	}
-	delete(c.pending, block.local)
-	c.freeRun(block, len(block.run)) // the chunks that are still buffered in memory
+	delete(c.pending, block.blockID)
+	c.freeBufferedChunks(block, len(block.run)) // the chunks that are still buffered in memory
 
 	// A block stays pending until its commit record is synced. If that record exists, the caller frees the disk space
 	// as for any other deleted block.

@@ -52,15 +52,15 @@ const (
 // read makes one attempt at a request on behalf of Read. The first attempt may not wait for the disk, and fails with
 // errMustWait unless the bytes are in memory. Read then makes a second attempt, with mayWaitForDisk and a time limit.
 func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWaitForDisk bool) (Response, error) {
-	// prioritizeClients delays background reads on purpose. That delay belongs in the first attempt, where it does not
-	// use up the time limit.
-	isFirstAttempt := !mayWaitForDisk
+	// Background reads pause to let clients go first. Under a time limit, such a pause would look like a hanging disk.
+	hasTimeLimit := mayWaitForDisk
+	mayPauseForClients := !hasTimeLimit
 	for {
 		c, err := s.findResponding(logFor(req))
 		if err != nil {
 			return Response{}, err
 		}
-		if err := c.prioritizeClients(ctx, req, isFirstAttempt); err != nil {
+		if err := c.prioritizeClients(ctx, req, mayPauseForClients); err != nil {
 			return Response{}, err
 		}
 		response, err := c.read(ctx, req, mem, mayWaitForDisk)
@@ -211,7 +211,7 @@ func (c *container) readBlock(file io.ReaderAt, block row, offset uint64,
 	defer func() {
 		if p := recover(); p != nil { // fail this read, and not the whole datanode
 			c.opt.Log.Error().Interface("panic", p).Bytes("stack", debug.Stack()).Msg("read panicked")
-			err = ozerr.New(ozerr.Internal, "the read of block %d in container %d panicked", block.local, c.id)
+			err = ozerr.New(ozerr.Internal, "the read of block %d in container %d panicked", block.blockID, c.id)
 		}
 	}()
 
@@ -225,11 +225,11 @@ func (c *container) readBlock(file io.ReaderAt, block row, offset uint64,
 
 	// A concurrent deletion may have erased the bytes under us, in which case neither buf nor readErr means anything. A
 	// deletion updates the index first, so we can trust both if the index still has the block.
-	if _, err := c.lookup(block.local, indexSourceFor(file)); err != nil {
+	if _, err := c.lookup(block.blockID, indexSourceFor(file)); err != nil {
 		return manifest, err
 	}
 	if readErr != nil {
-		return manifest, c.reportBad(block.local, readErr)
+		return manifest, c.reportBad(block.blockID, readErr)
 	}
 	return manifest, nil
 }
@@ -243,7 +243,8 @@ func indexSourceFor(file io.ReaderAt) source {
 	return fromDisk
 }
 
-// alignRange widens the requested range to whole checksum units.
+// alignRange widens a read of n bytes at off to whole checksum units, because only whole units can be verified. length
+// is the size of the block. The result [from, to) never extends beyond it.
 func alignRange(off, n, length uint64) (from, to uint64, err error) {
 	if off > length {
 		return 0, 0, ozerr.New(ozerr.InvalidArgument, "offset %d in a block of %d bytes", off, length)
@@ -283,7 +284,7 @@ func (c *container) readManifest(file io.ReaderAt, block row) (format.Manifest, 
 	}
 
 	hasSameContent := manifest.CRC == block.crc && manifest.Length == uint64(block.length)
-	if !hasSameContent || commitRecord.Local != block.local {
+	if !hasSameContent || commitRecord.Local != block.blockID {
 		return manifest, fmt.Errorf("%w: the record at %d is of another block", format.ErrInvalid, block.off())
 	}
 	return manifest, nil
@@ -322,9 +323,12 @@ func (c *container) cachedManifest(file io.ReaderAt, r row) (format.Manifest, er
 	})
 }
 
-// manifest returns the manifest of a block from the disk's cache, or else from read. Only blocks of several units are
-// cached. Their manifest lies behind their bytes, so reading it for each chunk would hide from the kernel that the file
-// is read in order, and the kernel would read ahead much less.
+// manifest returns a block's manifest, which has the location and checksums of its bytes. It calls read unless the
+// manifest is cached. length is the length of the block.
+//
+// The cache exists for blocks that are read in several chunks. The manifest is stored after the block's bytes, so
+// rereading it for each chunk would look like random access, and the kernel would read ahead much less. A block of a
+// single checksum unit is read in one go, and bypasses the cache.
 func (d *disk) manifest(key manifestKey, length uint64, read func() (format.Manifest, error)) (format.Manifest, error) {
 	if length <= format.Unit {
 		return read()
@@ -341,7 +345,8 @@ func (d *disk) manifest(key manifestKey, length uint64, read func() (format.Mani
 	return m, nil
 }
 
-// readPieces fills buf with the block's bytes from offset from on.
+// readPieces fills buf with a block's bytes, skipping the first from bytes of the block. A block need not be contiguous
+// in file: pieces lists the ranges of file that make it up, in order.
 func readPieces(file io.ReaderAt, pieces []format.Piece, from uint64, buf []byte) error {
 	for _, p := range pieces {
 		if len(buf) == 0 {

@@ -34,7 +34,8 @@ type buffer struct {
 	users atomic.Int32
 }
 
-// get returns a buffer of at least n bytes, with one user. It waits for free memory until ctx ends.
+// get returns a pooled buffer of the smallest size class that holds n bytes. n must not exceed maxRead. The buffer's
+// reference count (users) starts at one. If the memory budget is used up, get waits until ctx ends.
 func (b *buffers) get(ctx context.Context, n int) (*buffer, error) {
 	class := 0
 	for bufferSizes[class] < n {

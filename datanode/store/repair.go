@@ -204,12 +204,13 @@ func (r *Repair) HasNoOldLog() bool { return r.old == nil }
 // Blocks returns the committed blocks of the current replica with ids in (after, last].
 func (r *Repair) Blocks(ctx context.Context, after, last uint64) (map[uint64]Block, error) {
 	out := map[uint64]Block{}
-	if r.old == nil {
+	if r.old == nil { // this datanode has no replica yet
 		return out, nil
 	}
-	rows, err := r.old.selectRows(ctx, after, last, math.MaxInt, row.exists)
+	const noLimit = math.MaxInt
+	rows, err := r.old.selectRows(ctx, after, last, noLimit, row.exists)
 	for _, x := range rows {
-		out[x.local] = Block{x.local, uint64(x.length), x.crc}
+		out[x.blockID] = Block{x.blockID, uint64(x.length), x.crc}
 	}
 	return out, err
 }
@@ -243,15 +244,15 @@ func (r *Repair) Keep(ctx context.Context, local uint64) error {
 
 // KeepDamaged preserves a block that cannot be repaired, so that its intact parts stay readable. It returns
 // ChecksumMismatch if the block's bytes cannot even be located in the old log.
-func (r *Repair) KeepDamaged(ctx context.Context, local uint64) error {
+func (r *Repair) KeepDamaged(ctx context.Context, blockID uint64) error {
 	if r.WritesNewLog() {
 		readUnverified := r.old.readRemains
-		return r.copyToNewLog(ctx, local, readUnverified)
+		return r.copyToNewLog(ctx, blockID, readUnverified)
 	}
 
 	// The old log stays, so there is nothing to copy. Just confirm that readers can still locate the bytes, for which
 	// they need the block's manifest.
-	block, err := r.old.awaitLookup(ctx, local)
+	block, err := r.old.awaitLookup(ctx, blockID)
 	if err != nil {
 		return err
 	}
@@ -332,9 +333,9 @@ func (r *Repair) Quarantine(blockID uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	since, isQuarantined := r.quarantine[blockID]
-	// remainsTimestamp marks the salvaged parts of a damaged block, which are kept indefinitely for the object that
-	// uses the block. om no longer knows this block, so such parts now get an ordinary grace period too.
-	isPeriodRunning := isQuarantined && since != remainsTimestamp
+	// The salvaged remains of a damaged block have no deadline. They get one now, as no object uses them any more.
+	hasNoDeadline := since == remainsTimestamp
+	isPeriodRunning := isQuarantined && !hasNoDeadline
 	if !isPeriodRunning {
 		r.quarantine[blockID] = r.s.opt.Now().Unix()
 	}

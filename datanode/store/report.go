@@ -37,7 +37,8 @@ func (c *container) report() *dnpb.ContainerReport {
 		Content: c.index.content, DiskBytes: uint64(c.allocated), Quarantined: uint64(len(c.index.quarantined)),
 		DeadBytes: uint64(c.deadSize()),
 	}
-	if c.disk.isolationErr() != nil {
+	isDiskOutOfUse := c.disk.isolationErr() != nil
+	if isDiskOutOfUse {
 		r.State = dnpb.ContainerState_UNHEALTHY
 	}
 	return r
@@ -106,7 +107,8 @@ func (c *container) usedBytes() uint64 {
 	return max(c.index.bytes, uint64(c.allocated+unmeasured))
 }
 
-// report describes the disk, whose containers use used bytes, for a heartbeat.
+// report describes the disk for a heartbeat. used is the total size of its containers. A disk that cannot take new
+// containers reports no remaining space, along with the most serious reason.
 func (d *disk) report(used uint64) *dnpb.Disk {
 	r := &dnpb.Disk{Path: d.Dir, Used: used}
 	r.BusyPercent = d.busyPercent()

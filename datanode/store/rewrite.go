@@ -164,8 +164,9 @@ func (s *Set) checkCurrent(newLog, old *container) error {
 	return nil
 }
 
-// finishLog prepares the new log c to replace old, which may be nil. It copies the deletions of old, writes the
-// quarantine file, and syncs c. The caller holds appendLock of both.
+// finishLog prepares the new log c to replace old, which may be nil. It repeats the deletions of old, so that deleted
+// blocks do not come back. Then it makes c durable, along with the separate file that lists its quarantined blocks. The
+// caller holds appendLock of both.
 func (s *Set) finishLog(ctx context.Context, c, old *container) error {
 	if old != nil {
 		if err := c.copyDeletions(ctx, old); err != nil {
@@ -218,8 +219,8 @@ func (c *container) deletionsToKeep(deletions []row) (blockIDs []uint64) {
 	// deleted block can arrive from outside. But a block that was deleted during the compaction may already have been
 	// copied to c, and has to be deleted there too.
 	for _, deletion := range deletions {
-		if mayHaveBeenCopied := !c.isGone(deletion.local); mayHaveBeenCopied {
-			blockIDs = append(blockIDs, deletion.local)
+		if mayHaveBeenCopied := !c.isGone(deletion.blockID); mayHaveBeenCopied {
+			blockIDs = append(blockIDs, deletion.blockID)
 		}
 	}
 	return blockIDs
@@ -270,6 +271,6 @@ func (s *Set) register(c *container) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.byID[c.name] = c
-	delete(s.gone, c.name)
+	delete(s.tombstones, c.name)
 	delete(s.building, c.name)
 }

@@ -56,7 +56,8 @@ func (c *container) isWritingOtherBlock(block *pending) bool {
 }
 
 // copyForRun copies a record and its payload, so that the record can stay buffered after its request has returned. (A
-// run is the buffered records of one block.) The memory counts against the disk's budget for runs until freeRun.
+// run is the buffered records of one block.) The memory counts against the disk's budget for runs until
+// freeBufferedChunks.
 func (d *disk) copyForRun(original record) *record {
 	// Reuse a record from the pool, unless its buffer is far too large. The budget is charged for the capacity of the
 	// buffer, so a small payload in a large buffer would waste it.
@@ -71,8 +72,8 @@ func (d *disk) copyForRun(original record) *record {
 	return clone
 }
 
-// writeRun appends the chunks of a block that wait in memory (its run) to the log, and frees them one by one.
-func (c *container) writeRun(p *pending) error {
+// flushBufferedChunks appends a block's chunks that wait in memory (its run) to the log, and frees them one by one.
+func (c *container) flushBufferedChunks(p *pending) error {
 	for len(p.run) > 0 {
 		r := p.run[0]
 		offs, _, err := c.append(*r)
@@ -80,13 +81,13 @@ func (c *container) writeRun(p *pending) error {
 			return err
 		}
 		p.pieces = append(p.pieces, format.Piece{Off: r.PayloadAt(offs[0]), Length: r.PayloadLen})
-		c.freeRun(p, 1)
+		c.freeBufferedChunks(p, 1)
 	}
 	return nil
 }
 
-// freeRun removes the first n chunks from the run of a block.
-func (c *container) freeRun(p *pending, n int) {
+// freeBufferedChunks removes the first n chunks from the run of a block.
+func (c *container) freeBufferedChunks(p *pending, n int) {
 	for _, r := range p.run[:n] {
 		c.disk.inRuns.Add(-int64(cap(r.payload)))
 		c.disk.spareRecords.Put(r)

@@ -333,7 +333,7 @@ func (x *Scrubber) verifyBlock(ctx context.Context, c *container, block row) (lo
 	case verdictInterrupted:
 		return false, cause
 	case verdictDamaged:
-		c.opt.reportBadBlock(c.id, block.local, cause)
+		c.opt.reportBadBlock(c.id, block.blockID, cause)
 		x.update(func(state *ScrubState) { state.Bad++ })
 	}
 	return false, nil
@@ -363,7 +363,7 @@ func (x *Scrubber) readAndJudge(ctx context.Context, c *container, block row) (s
 	suggestsDamage := errors.Is(readErr, ozerr.ChecksumMismatch) || errors.Is(readErr, ozerr.DiskFailed)
 
 	// A failed read shows damage only if the index still points to the same bytes.
-	current, lookupErr := c.lookup(block.local, fromDisk)
+	current, lookupErr := c.lookup(block.blockID, fromDisk)
 	switch {
 	case readErr == nil:
 		return verdictIntact, nil

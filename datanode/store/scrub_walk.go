@@ -68,10 +68,10 @@ func (w *walk) checkPayloadIfNeeded(ctx context.Context) error {
 // foundIntact reports whether the walk has found all records of a block intact. Call it right after advancing through
 // the record that commits the block, because it also compares that record with the block's index row.
 func (w *walk) foundIntact(block row) bool {
-	if w.hitBadRecord || w.suspect[block.local] {
+	if w.hitBadRecord || w.suspect[block.blockID] {
 		return false
 	}
-	return w.record.Local == block.local && w.record.BlockCRC == block.crc
+	return w.record.Local == block.blockID && w.record.BlockCRC == block.crc
 }
 
 // checkPayload compares the payload of the last record with its checksum.

@@ -9,23 +9,23 @@ import (
 // and then the first disk came back. One log is used. The other is renamed to ID.aside and kept
 // as a spare until a repair has shown that nothing is missing.
 
-// addOpened adds c to the Set at a start. If another disk has a log of the same container, the better log is used, and
-// the other becomes a spare.
-func (s *Set) addOpened(c *container) {
+// addOpened adds a log to the Set at startup. If another disk has a log of the same container, the better log is used,
+// and the other becomes a spare.
+func (s *Set) addOpened(opened *container) {
 	s.mu.Lock()
-	other := s.byID[c.name]
-	isBest := other == nil || isBetterLog(c, other)
+	duplicate := s.byID[opened.name]
+	isBest := duplicate == nil || isBetterLog(opened, duplicate)
 	if isBest {
-		s.byID[c.name] = c
+		s.byID[opened.name] = opened
 	}
 	s.mu.Unlock()
-	if other == nil {
+	if duplicate == nil {
 		return
 	}
 	if isBest {
-		s.demoteToSpare(other, c)
+		s.demoteToSpare(duplicate, opened)
 	} else {
-		s.demoteToSpare(c, other)
+		s.demoteToSpare(opened, duplicate)
 	}
 }
 
@@ -87,7 +87,7 @@ func (s *Set) addSpare(id LogID, d *disk) {
 // with the preferred log has failed.
 func (s *Set) restoreSpares() {
 	for id, disks := range s.spares {
-		if s.byID[id] != nil || s.gone[id] {
+		if s.byID[id] != nil || s.tombstones[id] {
 			continue
 		}
 		d := disks[0]
@@ -130,7 +130,7 @@ func (s *Set) RemoveSpares(id LogID) error {
 func (s *Set) closeReappeared() {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for id := range s.gone {
+	for id := range s.tombstones {
 		if c := s.byID[id]; c != nil {
 			c.transition(eventBeginClose)
 		}

@@ -224,17 +224,17 @@ func (c *container) addToIndex(synced *commit) {
 		return
 	}
 
-	block := c.pending[synced.row.local]
+	block := c.pending[synced.row.blockID]
 	if block == nil || block.commit != synced {
 		return // the block was deleted while its commit was waiting for the sync
 	}
-	delete(c.pending, synced.row.local)
+	delete(c.pending, synced.row.blockID)
 	c.index.put(synced.row)
 }
 
-// waitForWindow waits if the log has as many unsynced bytes as the disk's window allows. That keeps each sync short.
+// waitForSyncWindow waits if the log has as many unsynced bytes as the disk's window allows. That keeps syncs short.
 // The caller holds appendLock, so writers on a slow disk proceed in order.
-func (c *container) waitForWindow(ctx context.Context) error {
+func (c *container) waitForSyncWindow(ctx context.Context) error {
 	c.mu.RLock()
 	end := c.end
 	durable := c.durable

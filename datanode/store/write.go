@@ -56,7 +56,7 @@ var errReplaced = ozerr.New(ozerr.Unavailable, "the container was rewritten")
 
 // incoming is a write request with a verified payload.
 type incoming struct {
-	local           uint64
+	blockID         uint64
 	offset          uint64
 	data            []byte
 	crc             uint32
@@ -72,12 +72,12 @@ type incoming struct {
 // parseWrite checks everything in a request that does not depend on the container.
 func parseWrite(req *dnpb.WriteRequest, data []byte) (*incoming, error) {
 	in := &incoming{
-		local: req.GetBlock().GetLocal(), offset: req.GetOffset(), data: data, crc: req.GetCrc32C(),
+		blockID: req.GetBlock().GetLocal(), offset: req.GetOffset(), data: data, crc: req.GetCrc32C(),
 		commit: req.GetCommit() || req.GetTruncate(), truncate: req.GetTruncate(),
 		blockLength: req.GetBlockLength(), blockCRC: req.GetBlockCrc32C(),
 	}
 	switch {
-	case req.GetBlock().GetContainer() == 0 || in.local == 0:
+	case req.GetBlock().GetContainer() == 0 || in.blockID == 0:
 		return nil, ozerr.New(ozerr.InvalidArgument, "block %v: ids start at 1", req.GetBlock())
 	case !logFor(req).Shard.Valid():
 		return nil, ozerr.New(ozerr.InvalidArgument, "there is no %v", logFor(req).Shard)
@@ -126,7 +126,7 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (syncEnd int6
 	}
 	defer c.unlockAppend()
 
-	status, err := c.statusForWrite(ctx, in.local)
+	status, err := c.statusForWrite(ctx, in.blockID)
 	if err != nil {
 		return 0, err
 	}
@@ -143,7 +143,7 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (syncEnd int6
 		return 0, ozerr.New(ozerr.ContainerClosed, "container %d is %s", c.id, status.container.toProto())
 	}
 	if !hasBegun {
-		block = &pending{local: in.local}
+		block = &pending{blockID: in.blockID}
 	}
 
 	// The chunk may be held back in memory, so that it reaches the log together with the block's next chunks.
@@ -186,17 +186,17 @@ func (c *container) statusForWrite(ctx context.Context, blockID uint64) (status 
 	return status, err
 }
 
-// compareCommitted answers a request for a block that is already committed as r: a repeated
-// commit succeeds.
+// compareCommitted decides the result of a write to a block that is already committed, and has the index row r. Only a
+// retry of the same commit succeeds, because a committed block cannot change.
 func (in *incoming) compareCommitted(r row) error {
 	hasSameContent := in.blockLength == uint64(r.length) && in.blockCRC == r.crc
 	switch {
 	case r.deleted():
-		return ozerr.New(ozerr.BlockNotFound, "block %d was deleted", in.local)
+		return ozerr.New(ozerr.BlockNotFound, "block %d was deleted", in.blockID)
 	case in.commit && hasSameContent:
 		return nil
 	}
-	return ozerr.New(ozerr.BlockConflict, "block %d is already committed with %d bytes, crc %08x", in.local, r.length,
+	return ozerr.New(ozerr.BlockConflict, "block %d is already committed with %d bytes, crc %08x", in.blockID, r.length,
 		r.crc)
 }
 
@@ -244,20 +244,20 @@ func (c *container) appendBlock(ctx context.Context, block *pending,
 // The caller holds appendLock.
 func (c *container) prepareAppend(ctx context.Context, block *pending, in *incoming) error {
 	// Hold the writer back while the log has too many unsynced bytes.
-	if err := c.waitForWindow(ctx); err != nil {
+	if err := c.waitForSyncWindow(ctx); err != nil {
 		return err
 	}
 
 	// Chunks must reach the log in order. If this chunk goes straight to the log, first flush the block's earlier
 	// chunks that are still buffered in memory.
 	if !in.isBuffered {
-		if err := c.writeRun(block); err != nil {
+		if err := c.flushBufferedChunks(block); err != nil {
 			return err
 		}
 	}
 
 	recordSize := int64(len(in.data)) + format.RecordHeaderSize
-	priority := c.workOf(block, in) // decides how much of a nearly full disk the write may use
+	priority := c.spacePriorityOf(block, in) // decides how much of a nearly full disk the write may use
 	err := c.disk.takeSpace(recordSize, priority)
 	if len(in.data) == 0 && errors.Is(err, ozerr.DiskFull) {
 		return nil // the request only commits bytes that are stored already, which even a full disk allows
@@ -295,7 +295,7 @@ func (c *container) commitBlock(block *pending, in *incoming, hasNewData bool, o
 	var records []record
 	if bringsWholeBlock {
 		// There are no earlier chunks to list or to overwrite, so one record serves as both the data and the commit.
-		records = append(records, record{format.NewWhole(in.local, len(in.data), in.crc, in.sums), in.data})
+		records = append(records, record{format.NewWhole(in.blockID, len(in.data), in.crc, in.sums), in.data})
 	} else {
 		if hasNewData {
 			lastChunk := in.dataRecord()
@@ -306,7 +306,7 @@ func (c *container) commitBlock(block *pending, in *incoming, hasNewData bool, o
 		// later: any bytes sent beyond the committed length, and the overwritten chunks.
 		manifest.Pieces, block.excess = splitPieces(block.pieces, in.blockLength)
 		block.excess = append(block.excess, overwritten...)
-		records = append(records, record{Record: format.NewCommit(in.local, manifest)})
+		records = append(records, record{Record: format.NewCommit(in.blockID, manifest)})
 	}
 
 	offsets, end, err := c.appendWithFailpoints(records...)
@@ -314,13 +314,14 @@ func (c *container) commitBlock(block *pending, in *incoming, hasNewData bool, o
 		return err
 	}
 	commitOffset := offsets[len(offsets)-1]
-	block.commit = &commit{end: end, row: newRow(in.local, commitOffset, bringsWholeBlock, in.blockLength, in.blockCRC)}
+	indexRow := newRow(in.blockID, commitOffset, bringsWholeBlock, in.blockLength, in.blockCRC)
+	block.commit = &commit{end: end, row: indexRow}
 	return nil
 }
 
 // dataRecord returns the log record for the request's chunk. The record shares its payload with the request.
 func (in *incoming) dataRecord() record {
-	return record{format.NewData(in.local, in.offset, len(in.data), in.crc, in.sums), in.data}
+	return record{format.NewData(in.blockID, in.offset, len(in.data), in.crc, in.sums), in.data}
 }
 
 // appendWithFailpoints is like append, but lets tests crash the datanode just before or just after the write.
@@ -348,7 +349,7 @@ func (c *container) setPending(block *pending, now time.Time) {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pending[block.local] = block
+	c.pending[block.blockID] = block
 	c.writerHeard = now // a graceful shutdown waits for writers that were active recently
 	c.markForReport()
 	if block.commit == nil {

@@ -99,9 +99,9 @@ var ErrNotCached = errors.New("not cached")
 // ErrLocked is returned by Lock when the lock is already held.
 var ErrLocked = errors.New("already locked")
 
-// MkdirSynced creates a directory like MkdirAll, and makes it and its parents durable. It does
-// so even if they exist, because a process that was killed may have created them. Parents
-// without read permission are skipped.
+// MkdirSynced creates a directory like MkdirAll, and makes its path durable by syncing every ancestor. It does so even
+// if the directory exists, because an earlier process may have been killed between creating and syncing it. Ancestors
+// without read permission cannot be synced, and are skipped.
 func MkdirSynced(fsys FS, dir string) error {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return err

@@ -100,14 +100,14 @@ func TestRestoreFits(t *testing.T) {
 		o := restore.Options{OMDir: v.newDir(), OMID: "om1", Free: slices.Repeat([]uint64{capacity}, 4), Progress: func(int) {}}
 		if r, err := restore.Restore(v.ctx(), at, point, o); err != nil {
 			t.Errorf("the restore onto four of the disks: got %v, want no error", err)
-		} else if r.Load <= 1 {
-			t.Errorf("onto four of the disks: got the load %v, want more than 1", r.Load)
+		} else if r.FractionOfFreeSpace <= 1 {
+			t.Errorf("onto four of the disks: got the load %v, want more than 1", r.FractionOfFreeSpace)
 		}
 		o.OMDir, o.Free = v.newDir(), slices.Repeat([]uint64{2 * capacity}, 4)
 		ontoLarger, err := restore.Restore(v.ctx(), at, point, o)
 		v.must(err)
-		if ontoLarger.Load > 1 {
-			t.Errorf("the load of four larger disks is %v, want at most 1", ontoLarger.Load)
+		if ontoLarger.FractionOfFreeSpace > 1 {
+			t.Errorf("the load of four larger disks is %v, want at most 1", ontoLarger.FractionOfFreeSpace)
 		}
 		if want := []string{"/s3v/bucket"}; !slices.Equal(ontoLarger.RedundancyChanged, want) {
 			t.Errorf("the restore has changed %v, want %v", ontoLarger.RedundancyChanged, want)

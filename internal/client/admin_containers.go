@@ -54,6 +54,8 @@ func (c *Client) MissingPastVersions(ctx context.Context, f func(MissingObject) 
 	return c.listMissing(ctx, true, f)
 }
 
+// listMissing calls f for each object whose data is missing. If past is set, it lists past versions and parts instead
+// of current objects.
 func (c *Client) listMissing(ctx context.Context, past bool, f func(MissingObject) error) error {
 	var after []byte
 	for {

@@ -61,16 +61,16 @@ func (c *Client) ReadContainer(ctx context.Context, id uint64) (*ContainerReader
 		replicas: &ompb.Replicas{Nodes: page.GetNodes(), Encoding: page.GetContainer().Stripes().Encoding()}}, err
 }
 
-// ReadAt fills dst with bytes of the block with the id local, starting at off, which must be a multiple of 4 MiB.
-// length and crc describe the whole block, and serve to verify what the datanodes send.
+// ReadAt fills dst with bytes of a block, starting at off, which must be a multiple of 4 MiB.
+// blockLength and blockCRC serve to verify what the datanodes send.
 //
 // It returns the checksums of the whole block, not just of dst: one CRC32C for every 256 KiB.
-func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc uint32, dst []byte,
+func (r *ContainerReader) ReadAt(ctx context.Context, blockID, blockLength uint64, blockCRC uint32, dst []byte,
 	off uint64) ([]uint32, error) {
 	block := &commonpb.Block{
-		Id:          &commonpb.BlockID{Container: r.ID, Local: local},
-		BlockLength: length,
-		Crc32C:      crc,
+		Id:          &commonpb.BlockID{Container: r.ID, Local: blockID},
+		BlockLength: blockLength,
+		Crc32C:      blockCRC,
 		Token:       r.token,
 	}
 	r.fetcher.beginBlock(block)
@@ -102,7 +102,8 @@ func (f *fetcher) blockChecksums(ctx context.Context) ([]uint32, error) {
 	return f.checksums.sums, nil
 }
 
-// BlockInUse reports whether a version, a past version or a part refers to a block.
+// BlockInUse reports whether a version, a past version or a part of an upload refers to a block. local is the block's
+// id within its container.
 func (c *Client) BlockInUse(ctx context.Context, container, local uint64) (bool, error) {
 	// List one block, beginning at this id. If om does not know the block, it returns a later one or none.
 	op := &ompb.ListContainerBlocks{Container: container, AfterLocal: local - 1, Limit: 1}

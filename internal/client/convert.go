@@ -31,7 +31,8 @@ func fromNS(ns int64) time.Time {
 // LatestTime returns the latest time that the metadata can hold, which is on 11 April 2262.
 func LatestTime() time.Time { return fromNS(math.MaxInt64) }
 
-// toNS returns t in nanoseconds, as in requests. 0 means no time there, so the start of 1970 becomes 1.
+// toNS converts t to Unix nanoseconds for a request, clamped to the range of int64. In requests, 0 means "not set", so
+// the zero Time becomes 0, and the Unix epoch itself becomes 1.
 func toNS(t time.Time) int64 {
 	switch {
 	case t.IsZero():

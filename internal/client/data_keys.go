@@ -52,8 +52,8 @@ func (c *Client) EachDataKey(ctx context.Context, afterIndex uint64,
 	return resumeIndex, nil
 }
 
-// NeedsEncryptionKey reports whether any object, past version or upload needs the encryption key that has wrapped a
-// data key. The call may read the rows of all objects.
+// NeedsEncryptionKey reports whether a master key is still needed by any object, past version or upload. The master key
+// is identified by of.KeyID and of.KeyChecksum. The call may read the rows of all objects.
 func (c *Client) NeedsEncryptionKey(ctx context.Context, of DataKey) (bool, error) {
 	found := errors.New("found") // ends the search early
 	_, err := c.EachDataKey(ctx, 0, func(key *ompb.DataKey) error {

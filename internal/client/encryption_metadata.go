@@ -27,7 +27,8 @@ type Encryption struct {
 	BucketKey      bool
 }
 
-// StoredSize returns how many bytes are stored for size plain bytes.
+// StoredSize returns the size of a plaintext after encryption, which adds e.Overhead bytes to each chunk, including a
+// partial last one. A nil e means no encryption.
 func (e *Encryption) StoredSize(size int64) int64 {
 	if e == nil {
 		return size

@@ -51,7 +51,8 @@ func (c *Client) IAM(ctx context.Context, after uint64) (IAMChanges, error) {
 			return IAMChanges{}, err
 		}
 		page := resp.GetIam()
-		if from == "" { // the version of the first page counts, because documents may change between the pages
+		if isFirstPage := from == ""; isFirstPage {
+			// Keep this page's version, so that the next call picks up any document that changes between the pages.
 			all = IAMChanges{
 				Version: page.Version, Recovery: page.Recovery, Complete: page.Complete, Deleted: page.Deleted,
 			}

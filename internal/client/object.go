@@ -45,12 +45,14 @@ type PutOptions struct {
 	Finish func(size int64) (Digests, error)
 }
 
-// PutObject stores body under ref and returns the new object, without its blocks. When it
-// returns nil, the bytes are on stable storage on every replica that was written, and the entry
-// is in om's log. After an error, nothing is visible, except that the outcome of ozerr.Timeout
-// is unknown. PutObject returns errors of body unchanged, errors of om's CommitKey, such as
-// ozerr.InvalidWriteOffset, and ozerr.Unavailable if it could write to too few datanodes. It
-// does not read body after it has returned.
+// PutObject stores body under ref, and returns the new object without its blocks. It does not read body after
+// returning.
+//
+// On success, the data is on stable storage on every replica that was written, and the object is in om's log. After
+// ozerr.Timeout, the object may or may not exist. After any other error, nothing of the write is visible.
+//
+// Errors from body and from om's CommitKey, such as ozerr.InvalidWriteOffset, are passed on. If too few datanodes
+// could be written to, the error is ozerr.Unavailable.
 func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o PutOptions) (Object, error) {
 	kind, err := c.kindOf(ctx, ref.BucketRef, o)
 	if err != nil {

@@ -134,7 +134,7 @@ func (c *Condition) isEmpty() bool {
 	return true
 }
 
-// conditionTo returns nil for an empty condition.
+// conditionTo converts the preconditions of a request to their protobuf form. It returns nil if there are none.
 func conditionTo(c Condition) *ompb.Condition {
 	if c.isEmpty() {
 		return nil

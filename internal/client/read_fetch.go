@@ -253,7 +253,8 @@ func (c *Client) readVerified(ctx context.Context, node *commonpb.Node, wanted p
 	return response{chunk: buffer, checksums: checksums}
 }
 
-// blameRead records why a read failed, and reports a bad replica to om.
+// blameRead decides what is at fault for a failed read of a block from node n. An unreachable node is only remembered
+// by this client, whereas a bad replica is reported to om.
 func (c *Client) blameRead(id *commonpb.BlockID, n *commonpb.Node, err error) {
 	switch ozerr.CodeOf(err) {
 	case ozerr.Unavailable, ozerr.Timeout:

@@ -38,8 +38,8 @@ func (f *fetcher) followMove(ctx context.Context, p *piece) bool {
 
 // hasMoved reports whether a container has a new datanode, address or encoding, or has its shards in another order.
 // The mere loss of a copy does not count, because it gives a reader nothing new to try.
-func hasMoved(old, now *ompb.Replicas) bool {
-	for _, n := range now.Nodes {
+func hasMoved(old, current *ompb.Replicas) bool {
+	for _, n := range current.Nodes {
 		isSame := func(o *commonpb.Node) bool { return o.GetId() == n.GetId() && o.GetAddress() == n.GetAddress() }
 		if !slices.ContainsFunc(old.GetNodes(), isSame) {
 			return true
@@ -47,8 +47,9 @@ func hasMoved(old, now *ompb.Replicas) bool {
 	}
 	sameID := func(a, b *commonpb.Node) bool { return a.GetId() == b.GetId() }
 	// The order matters only for shards, where it says which datanode has which shard.
-	reordered := now.GetEncoding() != nil && !slices.EqualFunc(now.Nodes, old.GetNodes(), sameID)
-	return reordered || !proto.Equal(now.Encoding, old.GetEncoding())
+	isErasureCoded := current.GetEncoding() != nil
+	reordered := isErasureCoded && !slices.EqualFunc(current.Nodes, old.GetNodes(), sameID)
+	return reordered || !proto.Equal(current.Encoding, old.GetEncoding())
 }
 
 // locateContainer asks om which datanodes store a container now. The result is nil if om does not answer.

@@ -315,7 +315,8 @@ func (s *shardRead) take(answer shardAnswer) bool {
 	return false
 }
 
-// retryChance ranks errors by the chance that another attempt succeeds.
+// retryChance ranks an error by the chance that another attempt succeeds: from 0 for data that is missing or damaged,
+// to 3 for an almost certain success. Only the order of the results matters.
 func retryChance(err error) int {
 	switch {
 	case errors.Is(err, ozerr.BlockTokenRefused): // a new token cures it

@@ -96,30 +96,32 @@ type blockRange struct {
 	scratch []byte // n bytes in which several cells can be joined; nil: the memory comes from the pool
 }
 
-// read returns a verified range. The caller must release the chunk.
+// read returns a range of an erasure-coded block, verified against the block's checksums. The caller must release the
+// chunk.
 func (r *StripeReader) read(ctx context.Context, want blockRange) (*chunk, error) {
-	matches, err := r.verifier(ctx, want)
+	isCorrect, err := r.verifier(ctx, want)
 	if err != nil {
 		return nil, err
 	}
-	ch, err := r.readCells(ctx, r.holders, want)
-	if err != nil || matches(ch) {
-		return ch, err
+	data, err := r.readCells(ctx, r.holders, want)
+	if err != nil || isCorrect(data) {
+		return data, err
 	}
-	ch.release()
-	// Some piece matches its own checksums, but is wrong. Leave out each holder in turn to find it.
-	for i, h := range r.holders {
-		ch, err := r.readCells(ctx, slices.Delete(slices.Clone(r.holders), i, i+1), want)
+	data.release()
+	// Each shard has passed its own checksums, yet the result is wrong. To find the datanode with the wrong bytes,
+	// repeat the read without each one in turn, and let the parity make up for it.
+	for i, suspect := range r.holders {
+		data, err := r.readCells(ctx, slices.Delete(slices.Clone(r.holders), i, i+1), want)
 		if err != nil {
 			continue
 		}
-		if matches(ch) {
+		if isCorrect(data) {
 			if r.failed != nil {
-				r.failed(h, ozerr.New(ozerr.ChecksumMismatch, "the piece is not that of the block"))
+				r.failed(suspect, ozerr.New(ozerr.ChecksumMismatch, "the piece is not that of the block"))
 			}
-			return ch, nil
+			return data, nil
 		}
-		ch.release()
+		data.release()
 	}
 	if ctx.Err() != nil {
 		return nil, ozerr.Ended(ctx, "reading")

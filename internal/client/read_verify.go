@@ -94,8 +94,9 @@ func isWholeUnits(start, end, unit, blockLength uint64) bool {
 	return start%unit == 0 && endsUnit
 }
 
-// verifiedChecksums returns the unit checksums in a datanode's response, once they can be trusted: they must cover the
-// whole block, and combine to the CRC32C that om has for it.
+// verifiedChecksums validates and returns the checksums in a datanode's response. A datanode divides a block into units
+// of a fixed size, with one checksum each. Together they must yield the CRC32C that om has for the whole block. If the
+// response covers only some units, the error is errNeedChecksums, and the client has to ask for the full list.
 func (p *piece) verifiedChecksums(resp *dnpb.ReadResponse) (*blockChecksums, error) {
 	unit := uint64(resp.GetUnit())
 	length := p.block.GetBlockLength()

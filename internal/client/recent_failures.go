@@ -70,7 +70,7 @@ func (r *recent[K]) remove(k K) {
 	delete(r.until, k)
 }
 
-// keys returns what is remembered, in any order.
+// keys returns the keys that have not expired yet, in any order.
 func (r *recent[K]) keys() (keys []K) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -66,9 +66,6 @@ func (w *writer) hasQuickerLease(ctx context.Context, current *lease) bool {
 
 // leaveSlowNodes ends the open block early if some of its datanodes are slow, and om offers a lease (the right to write
 // a new block) on quicker datanodes. The upload then continues in a new block.
-//
-// Looking for such a lease can cost a request to om. So if there is none, the open block remembers which datanodes were
-// slow, and hasQuickerLease does not look again until that list changes.
 func (w *writer) leaveSlowNodes() error {
 	block := w.cur
 	if block == nil {
@@ -79,13 +76,16 @@ func (w *writer) leaveSlowNodes() error {
 	if w.hasQuickerLease(w.ctx, &block.lease) {
 		return w.endBlockEarly()
 	}
+	// Looking can cost a request to om, so do not look again until the list of slow datanodes changes.
 	block.lease.slowNodesConsidered = slowBeforeLooking
 	return nil
 }
 
-// cancelOnQuickerLease returns the context for a write of n bytes to b. The context lets the writer escape from a slow
-// datanode: it ends with errNodeSlow once a lease on quicker datanodes is available. That applies only to a large
-// first write of a block. Later, the writer no longer has all bytes to start the block again elsewhere.
+// cancelOnQuickerLease returns a context that lets a write of n bytes to b escape from a slow datanode. The context
+// ends with errNodeSlow as soon as a lease for a block on quicker datanodes is available. Call stop after the write.
+//
+// Small writes are not watched. Neither are writes after the first of a block, because the writer then no longer has
+// all the bytes to start the block again elsewhere.
 func (w *writer) cancelOnQuickerLease(b *openBlock, n int) (_ context.Context, stop func()) {
 	if b.off > 0 || n <= SmallBody {
 		return w.ctx, func() {}

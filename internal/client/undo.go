@@ -278,9 +278,8 @@ func undoStepFrom(planned *ompb.UndoStep, byAdministrator bool) UndoStep {
 	version := keyFrom(planned.GetVersion())
 	version.Key = restore.GetKey() // om names the key in the instruction, not necessarily in the version
 
-	// A deletion normally removes the whole key. But om can also remove a single version that was replicated from
-	// another store. CopyOrder then identifies that version by its sort position among the key's versions. UndoStep has
-	// no separate flag for this case, and uses Noncurrent for any step that concerns just one version.
+	// CopyOrder, if set, identifies a version from another store that the step removes. UndoStep.Noncurrent covers
+	// every such step that concerns one version rather than the whole key.
 	removesSingleVersion := restore.GetCopyOrder() != nil
 
 	return UndoStep{
@@ -332,7 +331,7 @@ func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions
 		sum.Kept += page.GetKept()
 		sum.Locked += page.GetLocked()
 		sum.Shared += page.GetShared()
-		sum.Forks = page.GetForks()
+		sum.Forks = page.GetForks() // names the forks of the whole bucket, so there is nothing to add up
 		after = page.GetNext()
 		if len(after) == 0 {
 			return sum, nil

@@ -31,7 +31,8 @@ type undoToken struct {
 	Folders    []string // that the earlier pages restore, see addFolder
 }
 
-// parseUndoToken reads UndoOptions.After. The token may come from an S3 user, who may see nothing outside the prefix.
+// parseUndoToken decodes o.After, the token for the next page of an undo. An S3 user could forge a token to see folders
+// outside o.Prefix, so a token that lists such folders is refused.
 func parseUndoToken(o UndoOptions) (token undoToken, err error) {
 	if len(o.After) == 0 {
 		return token, nil
@@ -142,7 +143,7 @@ func (c *Client) describeFolders(ctx context.Context, planRequest *ompb.PlanUndo
 
 		addsToCount := folder.Newer > newerInSubfolders[name]
 		// A count that has run out of pages may have missed objects. Say so only once, for the outermost folder.
-		mayAddToCount := folder.Unfinished && name == prefix
+		mayAddToCount := folder.PartlyCounted && name == prefix
 		deservesWarning := addsToCount || mayAddToCount
 		if isRestored || deservesWarning {
 			reported = append(reported, folder)
@@ -191,8 +192,7 @@ func (n *newerCounter) count(ctx context.Context, folderName string) (undowarnin
 	request := proto.CloneOf(n.planRequest)
 	request.Prefix = folderName
 	request.After = nil
-	// CountNewer does two things. Any nonzero value asks om for counts instead of steps, and the value itself tells om
-	// at which raft index the undo was planned.
+	// Ask for counts instead of steps, for the undo that was planned at this raft index.
 	request.CountNewer = n.planIndex
 
 	folder := undowarning.Folder{Name: folderName}
@@ -210,6 +210,6 @@ func (n *newerCounter) count(ctx context.Context, folderName string) (undowarnin
 			return folder, nil
 		}
 	}
-	folder.Unfinished = true
+	folder.PartlyCounted = true
 	return folder, nil
 }

@@ -23,7 +23,7 @@ func (c *Client) undoWarnings(ctx context.Context, ref BucketRef, o UndoOptions,
 	if plan.GetLostDeletions() {
 		list.Add(undowarning.Warning{Kind: undowarning.LostDeletions})
 	}
-	if len(plan.GetNext()) > 0 {
+	if hasMorePages := len(plan.GetNext()) > 0; hasMorePages {
 		return list, nil
 	}
 	uploads, err := c.unfinishedUploads(ctx, ref, o, plan)

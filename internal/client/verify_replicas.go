@@ -32,7 +32,7 @@ func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, 
 		replicas := located.replicas
 		for i, n := range replicas.GetNodes() {
 			var err error
-			if replicas.GetEncoding() != nil {
+			if isErasureCoded := replicas.GetEncoding() != nil; isErasureCoded {
 				err = c.stripesOf(b, replicas).verifyPiece(ctx, Holder{n, i})
 			} else {
 				err = c.verifyReplica(ctx, b, replicas, n)
@@ -56,7 +56,7 @@ func (c *Client) verifyReplica(ctx context.Context, b *commonpb.Block, replicas 
 		chunkStart := from - from%size
 		to := min(end, chunkStart+size) // aligned, so that no unit is read twice
 		responses := make(chan response, 1)
-		c.startRead(ctx, n, piece{block: b, replicas: replicas, from: from, to: to}, nil, responses)
+		c.startRead(ctx, n, piece{block: b, replicas: replicas, from: from, to: to}, nil /* checksums */, responses)
 		a := <-responses
 		if a.err != nil {
 			return a.err

@@ -212,7 +212,8 @@ func (w *writer) flush() error {
 	return nil
 }
 
-// dropWaiting forgets the first n of the waiting bytes.
+// dropWaiting removes the first n bytes from the buffers that are waiting to be written. Each buffer w.waiting[i]
+// points into the memory of w.chunks[i], which is released once the whole buffer has been dropped.
 func (w *writer) dropWaiting(n int) {
 	w.waitingBytes -= n
 	for len(w.waiting) > 0 && n >= len(w.waiting[0]) {

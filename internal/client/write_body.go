@@ -230,12 +230,12 @@ func (s *bodySource) readChunk(size int) (*chunk, error) {
 	length, err := s.fill(next, alreadyRead)
 	next.data = next.mem[:length]
 
-	// Even a full chunk may be the last. To find out, peek replaces s.lookahead with the next byte of the body, or
-	// empties it if there is none.
+	// Even a full chunk may be the last. To find out, try to read one more byte, as the new s.lookahead.
 	if err == nil {
 		err = s.peek()
 	}
-	next.last = len(s.lookahead) == 0 // meaningless after an error
+	bodyHasMore := len(s.lookahead) > 0 // meaningless after an error
+	next.last = !bodyHasMore
 	return next, err
 }
 

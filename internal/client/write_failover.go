@@ -154,7 +154,7 @@ func (w *writer) prepareRetry(retries *failedWrites, writeErr error, canRollBack
 		retries.attempts++
 	}
 
-	// canRollBack needs no test here. If the failed bytes cannot be dropped, endBlockEarly fails, and ends the upload.
+	// Move on to a new block. If the failed bytes cannot be dropped, this fails, and ends the upload.
 	return w.endBlockEarly()
 }
 

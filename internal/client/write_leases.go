@@ -96,8 +96,9 @@ func (p *leasePool) peek(ctx context.Context, kind blockKind) (lease, error) {
 	return l, err
 }
 
-// pop returns a usable lease, or the fetch to wait for. It starts one when few
-// leases are left.
+// pop takes a lease for writing a new block from the pool, and discards unusable leases on the way. When the pool runs
+// low, pop fetches more from om in the background. If the pool is empty, it returns that fetch instead of a lease, and
+// the caller must wait for the fetch and try again.
 func (p *leasePool) pop(kind blockKind) (lease, *leaseFetch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -141,7 +142,7 @@ func (p *leasePool) usable(candidate lease, now time.Time) bool {
 		return false
 	}
 
-	if candidate.mayUseFailedNodes { // om had no lease without them
+	if candidate.mayUseFailedNodes { // a last resort: om could not grant a lease that avoids failed datanodes
 		return true
 	}
 	return !slices.ContainsFunc(candidate.replicas, p.c.health.hasFailed)
@@ -171,7 +172,8 @@ func (p *leasePool) avoidFailedNodes() {
 	}
 }
 
-// fill asks om for leases and adds them to q.
+// fill performs the pending fetch of q: it asks om for count block leases, adds them to q, and wakes the writers that
+// wait for q.fetch.
 func (p *leasePool) fill(q *leaseQueue, kind blockKind, count int) {
 	ctx, cancel := p.c.omContext(p.c.ctx)
 	defer cancel()

@@ -16,12 +16,13 @@ const maxUnused = 10_000
 // next one contains all blocks that were added in the meantime, because many writers may be refused
 // at once.
 type unused struct {
-	mu      sync.Mutex
-	blocks  []*commonpb.Block
-	running bool // a goroutine reports until nothing is left
+	mu                sync.Mutex
+	blocks            []*commonpb.Block
+	reporterIsRunning bool // a goroutine reports until nothing is left
 }
 
-// add adds blocks. It reports whether the caller must start a goroutine that reports them.
+// add queues unused blocks, so that om is told about them. It returns true if the caller must start the goroutine that
+// tells om, because none is running.
 func (u *unused) add(blocks []*commonpb.Block) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -30,8 +31,8 @@ func (u *unused) add(blocks []*commonpb.Block) bool {
 		return false
 	}
 	u.blocks = append(u.blocks, blocks...)
-	start := !u.running
-	u.running = true
+	start := !u.reporterIsRunning
+	u.reporterIsRunning = true
 	return start
 }
 
@@ -42,7 +43,7 @@ func (u *unused) take() []*commonpb.Block {
 	defer u.mu.Unlock()
 	blocks := u.blocks
 	u.blocks = nil
-	u.running = len(blocks) > 0
+	u.reporterIsRunning = len(blocks) > 0
 	return blocks
 }
 

@@ -7,11 +7,11 @@ func didYouMean(name string) string {
 		return ""
 	}
 	best := ""
-	distance := 1 + len(name)/5 // to be beaten: at most a fifth of the name may differ
+	distanceToBeat := 1 + len(name)/5 // at most a fifth of the name may differ
 	for _, k := range keys {
-		if d := editDistance(name, k.Name, distance); d < distance {
+		if distance := editDistance(name, k.Name, distanceToBeat); distance < distanceToBeat {
 			best = k.Name
-			distance = d
+			distanceToBeat = distance
 		}
 	}
 	if best == "" {

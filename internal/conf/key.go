@@ -54,8 +54,9 @@ func mustFind(name string) Key {
 	return k
 }
 
-// findSuffixed returns the key for a name with suffixes, such as ozone.om.address.SERVICE.NODE. The result is a copy
-// of the table's key that answers only to its full name, including the suffixes.
+// findSuffixed looks up a name that consists of a known key and as many suffixes as that key takes (Key.Suffixes), such
+// as ozone.om.address.SERVICE.NODE. It returns a copy of the known key with the suffixes appended to its name. The copy
+// stands for this one setting, so it has no aliases, further suffixes or environment variable.
 func findSuffixed(name string) (Key, bool) {
 	for _, k := range keys {
 		if k.Suffixes == 0 {

@@ -18,7 +18,8 @@ func ExplainPermission(err error) error {
 	}
 	name := path.Path
 	info, statErr := os.Stat(name)
-	for statErr != nil && name != filepath.Dir(name) { // the folder in which the file cannot be created or found
+	// If the file is missing or out of reach, describe the nearest folder above it that can be examined.
+	for statErr != nil && name != filepath.Dir(name) {
 		name = filepath.Dir(name)
 		info, statErr = os.Stat(name)
 	}

@@ -147,7 +147,8 @@ func read(name string) (store Store, ok bool) {
 	return store, true
 }
 
-// chooseKey sets AdminKey to the first intact copy of the key.
+// chooseKey points s.AdminKey at the first file that holds an intact admin key, trying the spare copies after the
+// original. It sets s.KeyLost if it is certain that there is no such file.
 func (s *Store) chooseKey() {
 	allAnswered := true
 	for _, path := range append([]string{s.AdminKey}, s.Spares...) {

@@ -43,9 +43,9 @@ func (h History) KeptFreeOfOriginals() uint64 {
 	return wanted
 }
 
-// TurnoverOfCache returns how much must have been evicted from a bucket before it counts as a cache or a benchmark.
+// MinEvictedFromCache returns how much must have been evicted from a bucket before it counts as a cache or a benchmark.
 // Ransomware that overwrites each object once or twice stays below that.
-func (h History) TurnoverOfCache() uint64 { return h.Capacity }
+func (h History) MinEvictedFromCache() uint64 { return h.Capacity }
 
 // Negligible returns how much history is never evicted from the buckets that have the least, because it would free
 // almost nothing. A bucket may also keep this much beyond a smaller quota. capacity is in bytes or in rows.

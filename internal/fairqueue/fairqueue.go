@@ -130,7 +130,8 @@ func (q *Queue) Borrow(n int64) *Grant {
 	return &Grant{queue: q, n: n}
 }
 
-// join returns a grant if nobody waits and the units are free. Otherwise it adds a waiter to the queue of the class.
+// join requests n units for a class, without blocking. If nobody is waiting and the units are available, it returns
+// only a grant. Otherwise it returns the class's queue and a new waiter at its end, whose channel will get the grant.
 func (q *Queue) join(class Class, n int64) (*Grant, *classQueue, *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -64,8 +64,8 @@ const (
 	allClasses   = false
 )
 
-// next returns the waiting class that holds the fewest units, among those whose first waiter would stay within the
-// share of the class. It returns nil if there is none. Of equal classes, the first in q.waitingClasses wins.
+// next picks the class to serve next: the waiting class that holds the fewest units, or the earliest one in a tie.
+// It skips a class if serving its first waiter would exceed the class's share. The result is nil if no class is left.
 func (q *Queue) next(onlySmall bool) (best *classQueue) {
 	for _, cq := range q.waitingClasses {
 		if onlySmall && !cq.Small {

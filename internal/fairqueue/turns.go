@@ -5,8 +5,8 @@ import "context"
 // maxWaiting is how many requests of a user can wait for a turn.
 const maxWaiting = 32
 
-// Wait waits for one unit, such as the turn to derive a key. The caller must then call done. The error is that of
-// ctx, or ErrBusy if many requests of the same user are waiting already.
+// Wait acquires one unit of the queue's capacity for user, and returns the function that releases it. It fails when ctx
+// ends, or at once with ErrBusy if the user already has maxWaiting requests in the queue.
 func (q *Queue) Wait(ctx context.Context, user string) (done func(), err error) {
 	class := Class{User: user}
 	q.mu.Lock()

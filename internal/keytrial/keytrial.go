@@ -102,15 +102,16 @@ func (all *Trials) Exchange(gateway *ompb.AnnounceGateway) *ompb.KeyTrial {
 	return nil
 }
 
-// recordAnswer stores the answer that a gateway has sent with its announcement. If the gateway was asked to test keys,
-// the answer has a result for each key. If it was asked to rewrap (re-encrypt) keys, the answer says how far it got.
+// recordAnswer stores the answer that a gateway has sent with its announcement. The gateway was asked either to test
+// keys or to rewrap (re-encrypt) them, and the other half of its answer is empty.
 func (t *trial) recordAnswer(gateway *ompb.AnnounceGateway) {
-	errorPerKey := gateway.Answer.GetErrors()                                 // "" for a key that works
-	if isMalformed := len(errorPerKey) != len(t.question.Keys); isMalformed { // for a rewrap, both lists are empty
-		return
+	keysToTest := t.question.Keys
+	errorPerKey := gateway.Answer.GetErrors() // "" for a key that works
+	if len(errorPerKey) != len(keysToTest) {
+		return // the answer does not fit the question
 	}
 	t.answers[idOf(gateway)] = errorPerKey
-	t.rewrapProgress = gateway.Answer.GetRewrap() // nil for a test
+	t.rewrapProgress = gateway.Answer.GetRewrap()
 }
 
 // needsAnswerFrom reports whether the question is meant for a gateway, and the gateway has not answered yet.

@@ -32,13 +32,14 @@ func NewCache[K comparable, V any](capacity int64) *Cache[K, V] {
 	return c
 }
 
-// Add stores a value. bytes is the memory to which the key and the value refer. A key that is cut from a request must
-// be cloned, or the cache keeps that whole request.
+// Add stores a value, and evicts the oldest entries if it does not fit. bytes is the size of the memory that the key
+// and the value point to. If the key is a substring of a request, the caller must clone it, or the cache would keep the
+// whole request in memory.
 func (c *Cache[K, V]) Add(key K, value V, bytes int) {
 	entry := sized[V]{value: value, bytes: int64(bytes) + entryOverhead}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Each removal adds the bytes of its entry to c.free, through a callback. Overwriting an entry would not do that.
+	// Remove any old value instead of overwriting it: only a removal runs the callback that returns bytes to c.free.
 	c.entries.Remove(key)
 	for c.free < entry.bytes && c.entries.Len() > 0 {
 		c.entries.RemoveOldest()

@@ -29,7 +29,11 @@ type BlockPage struct {
 	encoded   []byte
 }
 
-// WriteBlocks writes a list of blocks, which must be sorted. Each comes with the id of its container.
+// WriteBlocks encodes a list of blocks. Each block comes with the id of its container, and the list must be sorted by
+// container and block id. The output consists of pages of up to about pageBytes, each for one container:
+//
+//	page:  container id | size of the entries in bytes | entries
+//	entry: block id minus the previous id in the page | length | CRC32C
 func WriteBlocks(w io.Writer, blocks iter.Seq2[uint64, *ompb.ContainerBlock]) error {
 	out := bufio.NewWriter(w) // it keeps the first error for Flush
 	var page BlockPage
@@ -78,20 +82,20 @@ func ReadBlocks(r *bufio.Reader) (pages []BlockPage, err error) {
 	}
 }
 
-// Blocks returns the blocks of the page, in order.
+// Blocks decodes the blocks of the page, in order.
 func (p BlockPage) Blocks() []Block {
+	// An entry has two varints, the difference to the previous block's id and the length, and then the checksum.
 	const crcSize = 4
 	const smallestEntry = 1 + 1 + crcSize
 	blocks := make([]Block, 0, len(p.encoded)/smallestEntry)
-	var local uint64
+	var blockID uint64
 	for rest := p.encoded; len(rest) > 0; {
-		// An entry has the difference to the previous block's id, the length, and the checksum.
-		step, n := binary.Uvarint(rest)
+		idDelta, n := binary.Uvarint(rest)
 		rest = rest[n:]
 		length, n := binary.Uvarint(rest)
 		rest = rest[n:]
-		local += step
-		blocks = append(blocks, Block{Local: local, Length: length, CRC: binary.BigEndian.Uint32(rest)})
+		blockID += idDelta
+		blocks = append(blocks, Block{Local: blockID, Length: length, CRC: binary.BigEndian.Uint32(rest)})
 		rest = rest[crcSize:]
 	}
 	return blocks

@@ -130,7 +130,8 @@ func fileSize(path string) int64 {
 	return info.Size()
 }
 
-// chainOf returns the path of a base, and those of its changes.
+// chainOf returns base, the path of a full backup, followed by the paths of its incremental backups, oldest first.
+// Those are in the folder base + changesSuffix. Even with an error, the result has the paths that were found.
 func chainOf(base string) ([]string, error) {
 	files := []string{base}
 	entries, err := os.ReadDir(base + changesSuffix)
@@ -170,8 +171,10 @@ func filesToRestore(path string) ([]string, error) {
 	return chain[:position+1], nil
 }
 
-// verifyChain verifies a base and its files of changes, in order. It stops at the first damaged file or gap. Even
-// then it returns the path and the header of the last good file. The path is "" if the base itself is bad.
+// verifyChain verifies a full backup (the base) and the incremental backups that follow it. Each file must continue at
+// the raft index where the previous one ends.
+//
+// It returns the path and the header of the last good file, even with an error. The path is "" if the base is bad.
 func verifyChain(files []string) (last string, h Header, err error) {
 	for _, path := range files {
 		next, err := Verify(path)

@@ -106,22 +106,25 @@ func (s *Spool) notePartRead(id string, offset uint64) *spooled {
 
 func (s *Spool) path(id string) string { return filepath.Join(s.dir, id+Suffix) }
 
-func readPart(path string, offset, size uint64) (_ []byte, err error) {
-	if offset >= size {
-		return nil, fmt.Errorf("byte %d of %d", offset, size)
+// readPart reads up to partSize bytes of a backup file, starting at offset.
+func readPart(path string, offset, fileSize uint64) (_ []byte, err error) {
+	if offset >= fileSize {
+		return nil, fmt.Errorf("byte %d of %d", offset, fileSize)
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	data := make([]byte, min(partSize, size-offset))
+	data := make([]byte, min(partSize, fileSize-offset))
 	_, err = f.ReadAt(data, int64(offset))
 	return data, err
 }
 
-// beginUnlessStalled is begin, but fails if the running export hangs. The export cannot be interrupted, and ends when
-// its disk answers again. Until then it holds the tables open, which delays a stop of om.
+// beginUnlessStalled runs s.begin, which exports the metadata for a backup, and returns the backup's id. It stops
+// waiting if nothing is written for exportStall.
+//
+// A stalled export cannot be interrupted. It keeps the tables open until its disk answers, which delays a stop of om.
 func (s *Spool) beginUnlessStalled(ctx context.Context, req *ompb.GetBackup) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -159,6 +162,7 @@ func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) 
 		return id, nil
 	}
 
+	// A new backup is needed. Only maxSpools may exist at a time, so first remove those that nobody is reading.
 	isUnused := func(backup *spooled) bool { return backup.readers <= 0 || isIdle(backup) }
 	if err := s.removeWhere(isUnused); err != nil {
 		return "", ozerr.Wrap(ozerr.Internal, err, "remove old backups")
@@ -226,7 +230,8 @@ func (s *Spool) joinRecent(req *ompb.GetBackup) string {
 // isIdle reports whether a backup has not been read for spoolIdle.
 func isIdle(f *spooled) bool { return time.Since(f.used) > spoolIdle }
 
-// removeWhere removes backups that are not needed, and files of an earlier process.
+// removeWhere forgets the backups for which needless returns true. It then deletes every file in the spool's directory
+// that belongs to no remaining backup, including any left by an earlier process.
 func (s *Spool) removeWhere(needless func(*spooled) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -280,9 +285,12 @@ func (s *Spool) write(ctx context.Context, id string, h Header,
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	w := &limited{ctx: ctx, w: f, left: limit}
-	err = Write(w, h, func(stream io.Writer) error { return export(counted{stream, &s.writes}) })
-	return limit - w.left, err
+	out := &limited{ctx: ctx, w: f, left: limit}
+
+	// The writes are counted so that an export that has stalled can be told from one that is slow.
+	err = Write(out, h, func(stream io.Writer) error { return export(counted{stream, &s.writes}) })
+	bytesWritten := limit - out.left
+	return bytesWritten, err
 }
 
 // counted is a writer that counts its calls.

@@ -155,11 +155,14 @@ func copyParts(from *parts, to *os.File) error {
 // if nothing has changed since want.Have. om gives the backup up if nothing is read for a minute.
 func Stream(ctx context.Context, om Source, want *ompb.GetBackup) (Header, io.ReadCloser, error) {
 	first, err := request(ctx, om, want, beginTimeout)
-	if err != nil || first.GetId() == "" {
+	if err != nil || first.GetId() == "" { // without an id, nothing has changed
 		return Header{}, nil, err
 	}
-	// The end of the file, with its length and checksum, is cut off, because it is no part of the compressed stream.
-	in := bufio.NewReader(io.LimitReader(&parts{ctx: ctx, om: om, current: first}, int64(first.Size)-endSize))
+
+	// The file is: header | zstd stream | trailer with length and checksum. The decompressor must not see the trailer.
+	file := &parts{ctx: ctx, om: om, current: first}
+	sizeWithoutTrailer := int64(first.Size) - endSize
+	in := bufio.NewReader(io.LimitReader(file, sizeWithoutTrailer))
 	h, err := readHeader(in)
 	if err != nil {
 		return h, nil, err

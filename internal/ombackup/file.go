@@ -70,8 +70,10 @@ type Churn struct {
 	LiveBytes uint64        // of the objects of all included buckets
 }
 
-// Write writes a backup file: the magic, the header with its length, the compressed stream that export writes, and an
-// end with the length and the checksum of all that.
+// Write writes a backup file, which has three parts:
+//   - the magic bytes, followed by the header with its length;
+//   - the output of export, compressed;
+//   - a trailer with endMagic, and the length and checksum of the first two parts.
 func Write(w io.Writer, h Header, export func(io.Writer) error) error {
 	start, err := encodeHeader(h)
 	if err != nil {
@@ -175,8 +177,8 @@ func (o *opened) Close() error {
 	return o.file.Close()
 }
 
-// verifyChecksum verifies the file against the checksum at its end. It returns the length of the file
-// without the end.
+// verifyChecksum verifies a backup file against the length and the checksum in its trailer, the last endSize bytes. It
+// returns the length of the file without the trailer.
 func verifyChecksum(f *os.File) (length int64, err error) {
 	info, err := f.Stat()
 	if err != nil {

@@ -85,13 +85,14 @@ func (w *Watch) Begin(s Source) Call {
 	}
 	m.advance(time.Now()) // accounts for the time so far, before the number of calls changes
 	m.running++
-	if w.timer == nil {
+	if w.timer == nil { // the periodic search for slow nodes does not run while the store is idle
 		w.timer = time.AfterFunc(interval, w.compare)
 	}
 	return Call{w, m}
 }
 
-// End records the end of a call with so many bytes. Of a call without success, only the time counts.
+// End records that a call has finished, and how many bytes it has transferred. A failed call adds to the time spent,
+// but not to the counts of calls and bytes.
 func (c Call) End(bytes int, success bool) {
 	if c.watch == nil { // the zero Call measures nothing
 		return

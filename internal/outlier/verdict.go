@@ -72,7 +72,8 @@ func (w *Watch) confirmByTest(suspect *meter, typicalNode string) {
 	}
 }
 
-// publishAndRetest publishes the verdicts, and starts the tests that are due. w.mu is held.
+// publishAndRetest stores the ids of the nodes that are judged slow in w.slow, and retests those that are due. It
+// forgets a recovered node relapseIn after its last test. The caller holds w.mu.
 func (w *Watch) publishAndRetest() {
 	var slow []string
 	for id, v := range w.verdicts {

@@ -103,7 +103,8 @@ func directCause(effect *ompb.Problem, all []*ompb.Problem) *ompb.Problem {
 	return firstOnSameHost
 }
 
-// merge returns copies of the problems, and combines those of one kind that several servers have reported.
+// merge combines the problems that several servers have reported into one problem per kind. The most severe report of a
+// kind is kept, and gets the items of the others. found is not modified, and may contain nils.
 func merge(found []*ompb.Problem) (all []*ompb.Problem) {
 	for _, p := range found {
 		if p == nil {

@@ -74,8 +74,8 @@ func lostHardware(others ...Kind) []Kind {
 	return slices.Concat(lost, others)
 }
 
-// lookUp returns the entry of a kind, and its position in the catalogue. The kinds of a newer release come last, and
-// have an empty entry.
+// lookUp returns the entry of a kind, and its position in the catalogue. An unknown kind, which a newer release may
+// report, gets an empty entry and the position after all known kinds.
 func (k Kind) lookUp() (_ Entry, position int) {
 	for _, section := range Sections() {
 		for _, entry := range section.Entries {

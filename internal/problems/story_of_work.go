@@ -41,7 +41,7 @@ func (s *statusLog) logWork(now time.Time, present []*ompb.Work, safety string) 
 func (s *statusLog) logEndedWork(now time.Time, present []*ompb.Work, safety string) {
 	var ongoing []*workEpisode
 	for _, tracked := range s.work {
-		// Comparing pointers is enough, because the caller has just pointed latest at the matching element of present.
+		// tracked.latest points into the most recent status that has listed this work.
 		if isStillListed := slices.Contains(present, tracked.latest); isStillListed {
 			ongoing = append(ongoing, tracked)
 			continue

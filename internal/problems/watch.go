@@ -33,18 +33,18 @@ type Watch struct {
 // NewWatch returns a Watch that has seen no status yet.
 func NewWatch(log zerolog.Logger) *Watch { return &Watch{statusLog: statusLog{log: log}} }
 
-// Run calls look regularly until ctx ends, and logs the changes of the status. If look cannot get the status, it must
-// return one with a problem such as StatusUnknown.
-func (w *Watch) Run(ctx context.Context, look func(context.Context) *ompb.ClusterStatus) {
+// Run polls getStatus until ctx ends, and logs the changes of the status. If getStatus fails, it must return a status
+// with a problem such as StatusUnknown.
+func (w *Watch) Run(ctx context.Context, getStatus func(context.Context) *ompb.ClusterStatus) {
 	for pause := beginsAfter; ticks.Sleep(ctx, pause); {
-		limited, cancel := context.WithTimeout(ctx, lookTimeout)
-		status := look(limited)
+		limitedCtx, cancel := context.WithTimeout(ctx, lookTimeout)
+		status := getStatus(limitedCtx)
 		cancel()
 		if ctx.Err() != nil {
 			return
 		}
 		pause = lookEvery + time.Duration(status.Datanodes)*pausePerDatanode
-		// A new problem is logged once it has lasted for beginsAfter, so the next look comes then.
+		// A new problem is logged once it has lasted for beginsAfter, so poll again after that time.
 		if hasUnlogged := w.Observe(status); hasUnlogged {
 			pause = beginsAfter
 		}
@@ -79,7 +79,7 @@ func (w *Watch) Observe(status *ompb.ClusterStatus) (hasUnlogged bool) {
 	return hasUnloggedProblem || hasUnloggedWork
 }
 
-// carryOver returns the current problems, plus the previous problems that may have gone unseen.
+// carryOver adds to current, the problems seen during an outage, the previous problems that the outage may hide.
 //
 // During an outage, such as the loss of om's leader, the status shows little but the outage itself. A disk that had
 // failed before is then missing from current, although nobody has repaired it.

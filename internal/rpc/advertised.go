@@ -16,7 +16,8 @@ func Advertised(ctx context.Context, listener string, peers []string) (string, e
 	}
 	lastErr := error(ozerr.New(ozerr.InvalidArgument, "finding the own address needs the address of a metadata server"))
 	for _, peer := range peers {
-		c, err := dialByName(ctx, "udp", peer, systemResolver, nil) // sends nothing
+		// Dialling UDP sends nothing, but makes the kernel choose the local address for this peer.
+		c, err := dialByName(ctx, "udp", peer, systemResolver, nil)
 		if err != nil {
 			lastErr = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to the metadata server %s", peer)
 			continue

@@ -22,7 +22,8 @@ type buffer struct {
 	home *sync.Pool
 }
 
-// get returns a buffer of n bytes with any content.
+// get returns a buffer of n bytes, which is not zeroed. Buffers are pooled by size class: those of class c have a
+// capacity of 1<<c. A buffer that is too large for any class is not pooled.
 func (p *pool) get(n int) *buffer {
 	exponent := bits.Len(uint(max(n, 1) - 1)) // of the next power of two: 10 for 513 to 1024 bytes
 	class := max(exponent, minClass)

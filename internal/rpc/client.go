@@ -202,7 +202,9 @@ func (s *slot) get(ctx context.Context) (*clientConn, error) {
 	}
 }
 
-// connOrDial returns the connection, a channel to wait on for a dial, or an error. s.mu is held.
+// connOrDial returns the slot's connection if it works. Otherwise it starts or joins a dial, and returns a channel that
+// is closed when the dial ends. During the backoff after a failed dial, it returns that dial's error instead. The
+// caller holds s.mu.
 func (s *slot) connOrDial() (*clientConn, <-chan struct{}, error) {
 	if s.closed {
 		return nil, nil, errClosed
@@ -214,7 +216,7 @@ func (s *slot) connOrDial() (*clientConn, <-chan struct{}, error) {
 		}
 		// The connection is broken. If it has never received anything, it counts as a failed dial, so a pause follows.
 		if s.conn.reads.Load() == 0 {
-			s.pauseAfter(ozerr.Wrap(ozerr.Unavailable, err, "connection to %s", s.client.addr))
+			s.startBackoff(ozerr.Wrap(ozerr.Unavailable, err, "connection to %s", s.client.addr))
 		}
 		s.conn = nil
 	}
@@ -266,7 +268,7 @@ func (s *slot) dial() {
 	s.dialing = nil
 	switch {
 	case err != nil:
-		s.pauseAfter(err)
+		s.startBackoff(err)
 	case s.closed:
 		conn.fail(errClosed)
 		s.err = errClosed
@@ -277,7 +279,8 @@ func (s *slot) dial() {
 	}
 }
 
-// open returns a connection that is ready for calls.
+// open connects to the server. If the option Greet is set, that function makes the first calls on the new connection,
+// and can reject it by returning an error.
 func (c *Client) open(ctx context.Context) (*clientConn, error) {
 	nc, err := c.connect(ctx)
 	if err != nil {
@@ -299,8 +302,8 @@ func (c *Client) open(ctx context.Context) (*clientConn, error) {
 	return conn, nil
 }
 
-// pauseAfter records why there is no connection, and when to try again.
-func (s *slot) pauseAfter(err error) {
+// startBackoff records why there is no connection, and when to try again.
+func (s *slot) startBackoff(err error) {
 	s.err = err
 	s.retryAt = time.Now().Add(s.backoff.Next())
 }

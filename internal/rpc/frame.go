@@ -83,12 +83,13 @@ func parseHeader(b []byte) (header, error) {
 	}
 	message := binary.BigEndian.Uint32(b[16:])
 	payload := binary.BigEndian.Uint32(b[20:])
+	isControlFrame := h.kind > kindResponse // a cancel, a ping or a pong
 	switch {
 	case h.kind < kindCall || h.kind > kindPong:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of unknown kind %d", b[0])
 	case message > MaxMessage || payload > MaxPayload:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame too large: message %d, payload %d", message, payload)
-	case h.kind > kindResponse && message+payload > 0: // a cancel, a ping or a pong
+	case isControlFrame && message+payload > 0:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of kind %d with content", b[0])
 	case h.kind != kindCall && h.methodLen+h.requestIDLen > 0:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of kind %d with a name", b[0])

@@ -160,7 +160,8 @@ func (l *link) signal(k kind, call uint64) {
 	}
 }
 
-// send queues o. If the link is closed, it finishes o and returns the reason.
+// send queues a frame, and wakes the goroutine that writes the queue to the connection. If the link is closed, send
+// releases the frame's buffers instead, and returns the error that closed the link.
 func (l *link) send(o outgoing) error {
 	l.mu.Lock()
 	if err := l.err; err != nil {
@@ -177,15 +178,15 @@ func (l *link) send(o outgoing) error {
 	return nil
 }
 
-// withdraw removes the frame of a call from the queue, if it is still there.
-func (l *link) withdraw(call uint64) bool {
+// withdraw removes the frame of a call from the send queue, and reports whether the frame was still there.
+func (l *link) withdraw(callID uint64) bool {
 	l.mu.Lock()
 	for i := range l.queue {
-		if l.queue[i].call == call {
-			o := l.queue[i]
+		if l.queue[i].call == callID {
+			unsent := l.queue[i]
 			l.queue = slices.Delete(l.queue, i, i+1)
 			l.mu.Unlock()
-			o.finish()
+			unsent.finish()
 			return true
 		}
 	}
@@ -201,7 +202,8 @@ func (l *link) withdraw(call uint64) bool {
 func (l *link) take(spare []outgoing) (batch []outgoing, ok bool) {
 	for {
 		l.mu.Lock()
-		if l.err == nil && len(l.queue) > 0 {
+		isOpen := l.err == nil
+		if isOpen && len(l.queue) > 0 {
 			n := 1
 			for n < len(l.queue) && len(l.queue[n-1].payload) < bulkBytes {
 				n++

@@ -38,7 +38,8 @@ func (s *Server) identify(ctx context.Context, f *frame) context.Context {
 		return ctx
 	}
 	id := f.requestIDOf()
-	if end := strings.LastIndexByte(id, ' '); f.flags&flagTrace != 0 && end >= 0 {
+	isTraced := f.flags&flagTrace != 0
+	if end := strings.LastIndexByte(id, ' '); isTraced && end >= 0 {
 		ctx = tracing.WithParent(ctx, s.Traces, id[end+1:])
 		id = id[:end]
 	}

@@ -9,11 +9,11 @@ import (
 
 // Folder is a folder in which an undo restores objects. It includes its subfolders.
 type Folder struct {
-	Name       string // a prefix of keys; "": the whole bucket
-	Newer      uint64 // objects that stay, although the folder did not have them at the undo's point in time
-	First      string // the key of the first of these
-	Unfinished bool   // the folder is so large that only its first objects were examined
-	Enclosing  bool   // the folder lies around the restored ones, and may be unrelated to them
+	Name          string // a prefix of keys; "": the whole bucket
+	Newer         uint64 // objects that stay, although the folder did not have them at the undo's point in time
+	First         string // the key of the first of these
+	PartlyCounted bool   // the folder is so large that only its first objects were examined
+	Enclosing     bool   // the folder lies around the restored ones, and may be unrelated to them
 }
 
 // Title returns the name of the folder in a sentence.
@@ -23,12 +23,12 @@ func (f Folder) Title() string { return cmp.Or(f.Name, "the bucket") }
 func (f Folder) Text() string {
 	number := humanize.Comma(int64(f.Newer))
 	switch {
-	case f.Newer == 0 && f.Unfinished:
+	case f.Newer == 0 && f.PartlyCounted:
 		return fmt.Sprintf("Newer objects may stay beside the restored ones, but %s is too large to count them",
 			f.Title())
 	case f.Newer == 0:
 		return ""
-	case f.Unfinished:
+	case f.PartlyCounted:
 		number += " or more"
 	case f.Newer == 1:
 		return fmt.Sprintf("1 newer object stays beside the restored ones in %s: %s", f.Title(), f.First)

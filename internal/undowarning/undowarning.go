@@ -31,7 +31,8 @@ const (
 	LostDeletions          Kind = "lost-deletions"
 )
 
-// Text returns a sentence without its full stop, which the keys can follow. by is the user whose changes are undone.
+// Text returns the warning that the user sees. It has no full stop, so that a list of the affected object keys can be
+// appended. by is the user whose changes are undone.
 func (k Kind) Text(by string) string {
 	switch k {
 	case LockFile:

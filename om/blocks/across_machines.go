@@ -82,7 +82,8 @@ func (a *allocator) isOnTooFewMachines(container *ompb.ContainerInfo, candidates
 	return replacementTolerance > currentTolerance
 }
 
-// requestForReplacement returns a request for a new container of the same kind as the given one.
+// requestForReplacement returns a request for a new container of the same kind as the given one. The request is only
+// used to judge whether a new container would be safer, and nothing is written with it.
 func (a *allocator) requestForReplacement(container *ompb.ContainerInfo) allocRequest {
 	req := allocRequest{
 		replication: container.Replication,
@@ -92,8 +93,8 @@ func (a *allocator) requestForReplacement(container *ompb.ContainerInfo) allocRe
 
 	// Resolve the name of the erasure coding scheme, such as "auto", to numbers of shards, such as 6+3.
 	req.wanted = a.wantedScheme(req)
-	// Narrow that to what fits on the datanodes now, such as 4+3. If they are too full for any scheme, feasibleScheme
-	// fails and returns plain replication. Nothing will be written, so that result is good enough.
+	// Narrow that to what fits on the datanodes now, such as 4+3. If they are too full for any scheme, make do with the
+	// fallback, plain replication.
 	req.layout, _ = a.feasibleScheme(req)
 	return req
 }

@@ -86,16 +86,17 @@ func (a *allocator) addCommittedBytes(blocks []*commonpb.Block) {
 
 // allocRequest is a validated request for blocks.
 type allocRequest struct {
-	count               int
-	replication         string // ONE or THREE
-	scheme              string // see ompb.AllocateBlocks
-	fixedScheme         bool
-	factor, minReplicas int // replicas wanted, and at least
-	excludedNodes       []string
-	excludesFull        bool // some of these are only full
-	excludedContainers  []uint64
-	restartedNodes      []string // not excluded, because they have started again since they failed
-	slowNodes           []string // see avoidSlow
+	count              int
+	replication        string // ONE or THREE
+	scheme             string // see ompb.AllocateBlocks
+	fixedScheme        bool
+	wantedReplicas     int
+	minReplicas        int
+	excludedNodes      []string
+	excludesFull       bool // some of these are only full
+	excludedContainers []uint64
+	restartedNodes     []string // not excluded, because they have started again since they failed
+	slowNodes          []string // see avoidSlow
 
 	wholeCopies bool        // the blocks must not be split into data shards, for example because they are small
 	wanted      ompb.Scheme // what the scheme stands for; zero: replicas
@@ -123,7 +124,7 @@ func (a *allocator) parse(msg *ompb.AllocateBlocks) (allocRequest, error) {
 	}
 	req.replication = fleet.ReplicationName(requestedReplicas)
 	// How many replicas to aim for in this cluster, and how few are enough for a write to succeed.
-	req.factor, req.minReplicas = a.replicaCounts(req, requestedReplicas)
+	req.wantedReplicas, req.minReplicas = a.replicaCounts(req, requestedReplicas)
 
 	// The request may name an erasure coding scheme.
 	if req.scheme, err = ompb.SchemeName(msg.Scheme); err != nil {
@@ -272,7 +273,7 @@ func (a *allocator) wantedOpenCount(req allocRequest) int {
 	if isErasureCoded := req.layout.Shards() > 0; isErasureCoded {
 		return encodedContainersToCover(disks, req)
 	}
-	return max(1, disks/req.factor)
+	return max(1, disks/req.wantedReplicas)
 }
 
 // isRetryAfterFailure reports whether a write of the client has just failed. A client shows that by excluding the
@@ -350,7 +351,8 @@ func (c *openContainer) isOn(nodes []string) bool {
 	return slices.ContainsFunc(c.info.Nodes, func(id string) bool { return slices.Contains(nodes, id) })
 }
 
-// grow creates containers until target of them fit the request. It fails only if there is none.
+// grow creates containers until the number of those usable for the request reaches target, and returns the usable ones.
+// If creating fails, it settles for fewer, as long as there is at least one.
 func (a *allocator) grow(ctx context.Context, r allocRequest, target int) ([]*openContainer, error) {
 	if err := a.growing.LockContext(ctx); err != nil {
 		return nil, ozerr.Wrap(ozerr.Timeout, err, "waiting for a container to be created")
@@ -382,7 +384,7 @@ func (a *allocator) pick(r allocRequest) ([]*commonpb.Node, error) {
 		return a.pickShards(r)
 	}
 	return a.view.Pick(
-		fleet.Request{Want: r.factor, Min: a.leastNodes(r), Exclude: r.excludedNodes, Margin: a.cfg.MinFree})
+		fleet.Request{Want: r.wantedReplicas, Min: a.leastNodes(r), Exclude: r.excludedNodes, Margin: a.cfg.MinFree})
 }
 
 // pickSafe is like pick, but fails if blocks on these datanodes would depend on one machine although they must not.
@@ -442,8 +444,8 @@ func (m *Manager) parse(msg *ompb.AllocateBlocks) (allocRequest, error) {
 	wantsErasureCoding := req.wanted.Shards() > 0
 	if wantsErasureCoding && req.replication == ompb.ReplicationOne {
 		req.replication = ompb.ReplicationThree
-		req.factor = 3
-		req.minReplicas = m.cfg.LeastReplicas(req.factor)
+		req.wantedReplicas = 3
+		req.minReplicas = m.cfg.LeastReplicas(req.wantedReplicas)
 	}
 	return req, nil
 }

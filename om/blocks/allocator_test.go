@@ -33,7 +33,7 @@ func TestDatanodeFillsWhileAContainerIsCreated(t *testing.T) {
 		c := &ompb.ContainerInfo{Id: 1, Replication: "ONE", Nodes: []string{"dn1"}}
 		return &ompb.Response{Result: &ompb.Response_Container{Container: c}}, nil
 	})
-	_, err := a.lease(t.Context(), allocRequest{count: 1, replication: "ONE", factor: 1, minReplicas: 1})
+	_, err := a.lease(t.Context(), allocRequest{count: 1, replication: "ONE", wantedReplicas: 1, minReplicas: 1})
 	if !errors.Is(err, ozerr.DiskFull) {
 		t.Errorf("lease: got %v, want %v", err, ozerr.DiskFull)
 	}

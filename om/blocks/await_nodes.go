@@ -23,10 +23,10 @@ func (m *Manager) awaitNodes(ctx context.Context, req allocRequest) error {
 	neededNodes := req.minReplicas
 	isNewLeader := time.Since(m.leaderSince) < m.cfg.AllocateWait
 	if isNewLeader {
-		// Missing datanodes may simply not have reported yet. So wait for one datanode per replica (req.factor), or per
-		// shard of the wanted erasure coding scheme. A small cluster will never have one for every shard.
+		// Missing datanodes may simply not have reported yet, so wait for one per replica or shard. A small cluster
+		// will never have one for every shard.
 		stripeWidth := min(req.wanted.Shards(), len(m.alloc.cluster()))
-		neededNodes = max(req.factor, stripeWidth)
+		neededNodes = max(req.wantedReplicas, stripeWidth)
 	}
 
 	var timeout *time.Timer // created on demand, because most calls never wait
@@ -76,7 +76,7 @@ func (m *Manager) countHealthyNodes() int {
 // maxWaitForNodes returns how long a request may wait for neededNodes datanodes to report. A result of zero or less
 // means that the time is up already.
 func (m *Manager) maxWaitForNodes(req allocRequest, neededNodes int) time.Duration {
-	nodesForPlainReplicas := req.factor
+	nodesForPlainReplicas := req.wantedReplicas
 	waitsForFullStripe := neededNodes > nodesForPlainReplicas
 	if waitsForFullStripe && m.countHealthyNodes() >= nodesForPlainReplicas {
 		// The blocks could already be written safely, at worst as plain replicas. A full erasure coding stripe would
@@ -97,5 +97,5 @@ func (m *Manager) checkClusterSize(req allocRequest) error {
 	}
 	// The message asks for the full replication factor: with only the minimum, all blocks would stay under-replicated.
 	return ozerr.New(ozerr.TooFewDatanodes, "replication %s needs %d datanodes, and the cluster has %d: "+
-		"add datanodes, or use replication ONE", req.replication, req.factor, registered)
+		"add datanodes, or use replication ONE", req.replication, req.wantedReplicas, registered)
 }

@@ -23,7 +23,8 @@ type contradictions struct {
 	found map[blockID]*ompb.DeletedBlock
 }
 
-// noteIfInUse reports whether a block in the queue of deleted blocks is in use, and remembers such a block.
+// noteIfInUse reports whether a block that is queued for deletion is still in use, in which case the metadata
+// contradicts itself. It records up to maxContradictions such blocks in c.found.
 func (c *contradictions) noteIfInUse(tx *table.Txn, row *ompb.DeletedBlock) bool {
 	u := state.UseOf(tx, row.Id)
 	if u.InUse() {
@@ -53,7 +54,7 @@ func (m *Manager) Contradictions(tx *table.Txn) (lines []string) {
 	for id, row := range c.found {
 		u := state.UseOf(tx, row.Id)
 		if !u.InUse() || !isQueued(tx, row) {
-			delete(c.found, id)
+			delete(c.found, id) // no longer a contradiction
 			continue
 		}
 		lines = append(lines, fmt.Sprintf("block %d/%d: count %d, reference rows %d, queued for deletion",

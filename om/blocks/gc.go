@@ -192,9 +192,8 @@ type deletionBatch struct {
 // addOrPostpone adds a freed block to the batch, together with the datanodes that must delete it. If the block is still
 // needed, it goes to g.postponed instead.
 func (g *collector) addOrPostpone(tx *table.Txn, batch *deletionBatch, row *ompb.DeletedBlock, now time.Time) {
-	// Readers of a large object hold on to the object as a whole, and other readers to single blocks. A hold on a block
-	// has a time limit, which is extended by maxClockError in case this om's clock is fast.
-	isBeingRead := batch.ofObjectsBeingRead[idOf(row.Id)] || g.readers.has(row, now, g.maxClockError)
+	// Readers of a large object hold the whole object, and other readers hold single blocks.
+	isBeingRead := batch.ofObjectsBeingRead[idOf(row.Id)] || g.readers.holdsBlock(row, now, g.maxClockError)
 	// noteIfInUse is a safety net: after a bug or damage, an object may still reference a freed block.
 	if isBeingRead || g.contradictions.noteIfInUse(tx, row) {
 		g.postponed = append(g.postponed, row)
@@ -226,8 +225,8 @@ func (g *collector) hasGraceEnded(row *ompb.DeletedBlock, appliedIndex uint64, n
 	earliestNowNs := now.Add(-g.maxClockError).UnixNano()
 
 	if mayBeInFuture := row.DeletedNs > earliestNowNs; mayBeInFuture {
-		// The row is either very fresh, or was dated by a wrong clock. In both cases it is safe to count from when this
-		// leader first saw it. All rows up to appliedIndex share that timer, so that their waits do not add up.
+		// A wrong clock may have dated the row years ahead. Rather than wait that long, count from when this leader
+		// first saw the row. That is also safe for a row that is merely very fresh.
 		firstSeen := g.noteMisdatedRow(row, appliedIndex, now)
 		return now.Sub(firstSeen) >= g.grace()
 	}
@@ -394,7 +393,8 @@ func (g *collector) orderNode(ctx context.Context, node string, pending []*pendi
 	})
 }
 
-// forgetConfirmed removes the rows of blocks that are deleted everywhere.
+// forgetConfirmed removes blocks from om's stored deletion queue once all their datanodes have confirmed the deletion.
+// A batch leaves g.confirmed only after its removal is committed, so the next call retries a failed batch.
 func (g *collector) forgetConfirmed(ctx context.Context) error {
 	for {
 		g.mu.Lock()

@@ -105,10 +105,10 @@ func TestReadersKeepFreedBlocks(t *testing.T) {
 	}
 	keep(24 * time.Hour)
 	row := (&ompb.DeletedBlock{Id: read, DeletedNs: began.UnixNano()})
-	if g.readers.has(row, began.Add(maxKept), 0) {
+	if g.readers.holdsBlock(row, began.Add(maxKept), 0) {
 		t.Error("a reader still keeps a block after a day, want exactly a day")
 	}
-	if !g.readers.has(row, began.Add(maxKept-1), 0) {
+	if !g.readers.holdsBlock(row, began.Add(maxKept-1), 0) {
 		t.Error("a reader no longer keeps a block just before a day is over, want exactly a day")
 	}
 }

@@ -37,13 +37,14 @@ func newReaders(grace time.Duration) *readers {
 	return &readers{grace: grace, since: time.Now(), until: map[blockID]time.Time{}, layouts: map[string]time.Time{}}
 }
 
-// keep adds or renews blocks for the grace period.
+// keep protects blocks that are being read from deletion, for one grace period from now. The number of protected blocks
+// is limited, but a block that is already protected can always be renewed.
 func (r *readers) keep(blocks []*commonpb.BlockID, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, b := range blocks {
 		id := idOf(b)
-		if _, known := r.until[id]; !known && len(r.until) >= maxRead {
+		if _, isKept := r.until[id]; !isKept && len(r.until) >= maxRead {
 			return ozerr.New(ozerr.Unavailable, "%d blocks are being read: too many to keep more", maxRead)
 		}
 		r.until[id] = now.Add(r.grace)
@@ -61,9 +62,9 @@ func (r *readers) allHaveReported(now time.Time) bool {
 	return now.Sub(r.since) >= r.grace
 }
 
-// has reports whether a freed block is being read and maxKept has not passed. The age of the row
-// is measured at the time lag before now.
-func (r *readers) has(row *ompb.DeletedBlock, now time.Time, lag time.Duration) bool {
+// holdsBlock reports whether a reader still holds a freed block. A hold ends maxKept after the deletion at the latest.
+// lag extends that limit, in case this om's clock is fast.
+func (r *readers) holdsBlock(row *ompb.DeletedBlock, now time.Time, lag time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return now.Before(r.until[idOf(row.Id)]) && now.Add(-lag).Sub(time.Unix(0, row.DeletedNs)) < maxKept

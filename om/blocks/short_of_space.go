@@ -16,8 +16,8 @@ import (
 const (
 	// ShortGrace is the grace period while space is short. A client announces its read after a second (client.keep).
 	ShortGrace = 3 * time.Second
-	// spaceNoticed is how long om needs to notice that the disks are full: a heartbeat, and a round of the history.
-	spaceNoticed = 6 * time.Second
+	// timeToNoticeFullDisks allows for a heartbeat, and a round of the history.
+	timeToNoticeFullDisks = 6 * time.Second
 	// maxReportWait is how long all datanodes need to report the space that they have freed.
 	maxReportWait = 3 * time.Second
 )
@@ -94,7 +94,7 @@ func (m *Manager) awaitSpace(ctx context.Context, expected func() uint64,
 		since := m.fullSince.Load() // nil if another writer has just found space
 		// om needs some seconds to notice full disks and to evict past versions. Only after that time does a low
 		// estimate mean that waiting is pointless.
-		isEstimateReliable := since != nil && time.Since(*since) >= spaceNoticed
+		isEstimateReliable := since != nil && time.Since(*since) >= timeToNoticeFullDisks
 		if isEstimateReliable && !m.IsFreeing(expected()) {
 			return nil, err
 		}

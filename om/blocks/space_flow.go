@@ -39,8 +39,8 @@ type sample struct {
 	writeMeter int64 // grows by each byte that is written
 }
 
-// count adds the sizes of newly freed blocks to f.queued. It reads at most limit rows, and continues where the last
-// call has stopped.
+// count adds the sizes of new entries in the block deletion queue (table.Deleted) to f.queued, the bytes that await
+// deletion. It counts at most limit rows, and the next call resumes after them.
 func (f *flow) count(tx *table.Txn, limit int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -148,7 +148,8 @@ func (m *Manager) RecentlyWritten(space diskspace.Usable) uint64 {
 	flow.mu.Lock()
 	defer flow.mu.Unlock()
 
-	// The write meter is the bytes deleted so far minus the free bytes. A write raises it, and a deletion cancels out.
+	// The write meter is the bytes deleted so far minus the free bytes. Writing 1 GB raises it by 1 GB. Deleting 1 GB
+	// adds to both terms, and leaves it unchanged.
 	current := flow.readWriteMeter(space.Free)
 	// Samples are kept for reclaimTime, or until the capacity changes: a lost disk must not look like a large upload.
 	flow.addSample(sample{at: time.Now(), capacity: space.Capacity, writeMeter: current})

@@ -34,7 +34,7 @@ func (a *allocator) isAsSafe(changed, original allocRequest) bool {
 	originalNodes := a.view.Candidates(original.excludedNodes, a.cfg.MinFree)
 
 	// Each shard or replica needs a datanode of its own.
-	if neededNodes := cmp.Or(changed.layout.Shards(), changed.factor); len(changedNodes) < neededNodes {
+	if neededNodes := cmp.Or(changed.layout.Shards(), changed.wantedReplicas); len(changedNodes) < neededNodes {
 		return false
 	}
 	// A block must survive as many failed disks as before.
@@ -46,7 +46,7 @@ func (a *allocator) isAsSafe(changed, original allocRequest) bool {
 }
 
 // losableDisks returns how many of its copies or shards a block of the request can lose.
-func (r allocRequest) losableDisks() int { return cmp.Or(r.layout.Parity, r.factor-1) }
+func (r allocRequest) losableDisks() int { return cmp.Or(r.layout.Parity, r.wantedReplicas-1) }
 
 // toleranceOn returns which failures the blocks of the request survive if they are spread over the candidates.
 func (r allocRequest) toleranceOn(candidates []fleet.Candidate) fleet.Tolerance {

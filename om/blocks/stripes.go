@@ -40,7 +40,7 @@ func (m *Manager) NodesPerWrite() int {
 func (a *allocator) policy(r allocRequest) fleet.Policy {
 	p := fleet.Policy{
 		Scheme:         r.wanted,
-		Replicas:       r.factor,
+		Replicas:       r.wantedReplicas,
 		MinReplicas:    r.minReplicas,
 		AcrossMachines: a.cfg.AcrossMachines,
 	}
@@ -99,7 +99,7 @@ func (a *allocator) subtractExpectedWrites(candidates []fleet.Candidate) {
 	defer a.mu.Unlock()
 
 	for _, container := range a.open {
-		if container.info.Encoding == nil {
+		if isErasureCoded := container.info.Encoding != nil; !isErasureCoded {
 			continue
 		}
 		capacity := a.capacityOf(container)

@@ -76,10 +76,12 @@ func (k *TokenKeys) renew(ctx context.Context, now time.Time) ([]*ompb.SealedTok
 // replace them. It returns the remaining rows, and their decrypted keys.
 func (k *TokenKeys) usable(rows []*ompb.SealedTokenKey) (usable []*ompb.SealedTokenKey, keys []*dnpb.TokenKey) {
 	now := k.clock() // the true time is between Earliest and Latest, so only keys that are certainly invalid go
-	expired := now.Earliest.UnixNano()
-	future := now.Latest.Add(k.maxOffset).UnixNano()
+	earliestNowNs := now.Earliest.UnixNano()
+	latestNowNs := now.Latest.Add(k.maxOffset).UnixNano()
 	for _, r := range rows {
-		if r.ExpiresNs <= expired || r.CreatedNs > future {
+		hasExpired := r.ExpiresNs <= earliestNowNs
+		isFromFuture := r.CreatedNs > latestNowNs
+		if hasExpired || isFromFuture {
 			continue
 		}
 		secret, err := k.sealer.Open(ompb.TokenKeyName(r.Id), r.Sealed)

@@ -135,7 +135,8 @@ func (t *Tokens) SignOrders(orders []*dnpb.Order) {
 		signed := proto.CloneOf(order)
 		minter := t.signer.Load().minter
 		expiry := t.keys.clock().Date.Add(orderTokenLife)
-		readToken := minter.Read(&commonpb.BlockID{Container: reconcile.Container}, "om", expiry)
+		wholeContainer := &commonpb.BlockID{Container: reconcile.Container}
+		readToken := minter.Read(wholeContainer, "om", expiry)
 		signed.GetReconcileContainer().Token = readToken
 		orders[i] = signed
 	}

@@ -75,11 +75,10 @@ func (a *allocator) largeOrUnreplicated(bytes uint64) (ids []uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for id, c := range a.open {
-		// There are two figures, and either may be behind: the datanodes' reports, and the commits of this term
-		// (c.used).
-		used, blocks := a.view.Usage(id, c.info.Nodes)
-		hasData := blocks > 0 || c.used > 0
-		isLargeOrSingle := max(used, c.used) >= bytes || c.info.Replication == ompb.ReplicationOne
+		// Either source may be too low: the datanodes' reports lag, and c.used counts only this raft term's commits.
+		reportedBytes, reportedBlocks := a.view.Usage(id, c.info.Nodes)
+		hasData := reportedBlocks > 0 || c.used > 0
+		isLargeOrSingle := max(reportedBytes, c.used) >= bytes || c.info.Replication == ompb.ReplicationOne
 		if hasData && isLargeOrSingle {
 			ids = append(ids, id)
 		}

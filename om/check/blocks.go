@@ -99,9 +99,10 @@ func (p *pass) checkContainerRow(row, value []byte) error {
 	if len(distinctNodes) != len(c.Nodes) {
 		p.invalid(noObject, "container %d names a datanode twice", id)
 	}
-	if c.Encoding == nil {
+	if isErasureCoded := c.Encoding != nil; !isErasureCoded {
 		return nil
 	}
+	// Each shard needs exactly one datanode.
 	if e := c.Encoding; e.Data == 0 || int(e.Data+e.Parity) != len(c.Nodes) {
 		p.invalid(noObject, "container %d has %d datanodes for %d+%d shards", id, len(c.Nodes), e.Data, e.Parity)
 	}
@@ -114,8 +115,10 @@ func (p *pass) checkMissingBlocks(row, value []byte) error {
 	if err := proto.Unmarshal(value, &m); err != nil || len(row) != idSize {
 		return cmp.Or(err, errMalformed)
 	}
-	isValidList := len(m.Locals) > 0 && slices.IsSorted(m.Locals)
-	if m.Container != number(row) || !isValidList {
+	blockIDs := m.Locals
+	isValidList := len(blockIDs) > 0 && slices.IsSorted(blockIDs)
+	isMisplaced := m.Container != number(row) // the key of the row is the container's id
+	if isMisplaced || !isValidList {
 		p.invalid("", "the list of missing blocks of container %d is misplaced, empty or out of order", number(row))
 	}
 	return nil
@@ -186,11 +189,8 @@ func (s *blockSummary) planRewrite(reference []byte, isMissing bool) {
 	}
 }
 
-// addContentVariant adds one variant of the block's description (its length and checksum) to the summary.
-//
-// The block's own row describes the block, and so does every object that uses it. Normally all agree, and there is only
-// one variant. variant.expected is the number of objects that have this variant. variant.found is the reference count
-// in the block's row if the row has this variant, and else 0.
+// addContentVariant adds to the summary one variant of a block's length and checksum. The block's own row states both,
+// and so does each object that uses the block. There are several variants only if they disagree.
 func (s *blockSummary) addContentVariant(variant *rowTally) {
 	objectsWithVariant := variant.expected
 	if objectsWithVariant > 0 {
@@ -199,8 +199,8 @@ func (s *blockSummary) addContentVariant(variant *rowTally) {
 		s.rowMatchesNoObject = true // the variant can only come from the block's own row
 	}
 
-	// Only one variant is that of the block's row, so the sum is the row's reference count.
-	s.storedRefCount += variant.found
+	refCountInRow := variant.found // 0 for all variants but that of the block's row
+	s.storedRefCount += refCountInRow
 }
 
 // isContentDisputed reports whether the objects disagree about the block's length or checksum, either with each other

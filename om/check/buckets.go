@@ -29,14 +29,16 @@ type bucket struct {
 	foundSnapshots    uint32
 }
 
-// loadBuckets reads the buckets before all other rows. The pass reports those that cannot be decoded.
+// loadBuckets collects the existing and the deleted buckets, before any other row is checked. It skips rows that cannot
+// be decoded, because the later scan of all rows reports them.
 func (p *pass) loadBuckets() {
 	add := func(b *ompb.BucketInfo, deleted bool) {
 		path := "/" + b.Volume + "/" + b.Name
-		if b.S3 { // as people type it
+		if b.S3 { // findings use the path that users know
 			path = "/s3v/" + b.S3Name()
 		}
-		if p.buckets[b.Id] != nil || b.Id >= nextID(p.rows, "bucket") {
+		isDuplicateID := p.buckets[b.Id] != nil
+		if isDuplicateID || b.Id >= nextID(p.rows, "bucket") {
 			p.invalid(path, "a bucket has the id %d, which the metadata server has not given to it", b.Id)
 		}
 		p.buckets[b.Id] = &bucket{volume: b.Volume, owner: b.Owner, deleted: deleted}
@@ -47,13 +49,13 @@ func (p *pass) loadBuckets() {
 	}
 	for _, value := range p.rows.StoredRows([]byte{bucketTable}, nil) {
 		if b := (&ompb.BucketInfo{}); decode(value, b) {
-			add(b, false)
+			add(b, false /* deleted */)
 		}
 	}
 	// A deleted bucket is kept in the row of its history.
 	for _, value := range p.rows.StoredRows([]byte{historyTable}, nil) {
 		if h := (&ompb.BucketHistory{}); decode(value, h) && h.Deleted != nil {
-			add(h.Deleted, true)
+			add(h.Deleted, true /* deleted */)
 		}
 	}
 }
@@ -252,6 +254,7 @@ func (p *pass) checkSnapshotCounts() {
 // tallyUsage adds what the pass has found in each bucket to the totals of the bucket, its volume and its owner.
 func (p *pass) tallyUsage() {
 	for id, b := range p.buckets {
+		// The first letter of a row's key in the usage table says what kind of total the row holds.
 		bucketRow := "b" + string(numberBytes(id))
 		volumeRow := "v" + b.volume
 		ownerRow := "u" + b.owner

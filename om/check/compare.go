@@ -112,7 +112,7 @@ func (d *data) compareBlock(ctx context.Context, page *page, replicas []*replica
 
 	var flaws []flaw
 	// om issues block ids in ascending order. If its counter has not passed this id, om could issue the id again.
-	if block.local >= page.firstUnissuedID {
+	if blockID := block.local; blockID >= page.firstUnissuedID {
 		flaws = append(flaws, errorFlaw(KindInvalidRow, "the metadata server has not given out the ids of blocks"))
 	}
 
@@ -191,7 +191,8 @@ func matches(stored *dnpb.StoredBlock, block block, encoding *commonpb.Encoding)
 func (d *data) listBlocks(ctx context.Context, page *page, replica *replicaListing, readData bool) {
 	req := &dnpb.ListBlocksRequest{Container: page.id, Shard: replica.shard, AfterLocal: page.after, Limit: pageSize}
 	req.Inspect = dnpb.ListBlocksRequest_FILE
-	if readData && page.after == 0 {
+	isFirstPage := page.after == 0
+	if readData && isFirstPage {
 		// The thorough inspection covers every record in the file, so it is done only at the start of the container.
 		req.Inspect = dnpb.ListBlocksRequest_RECORDS
 	}
@@ -258,18 +259,21 @@ func isAboutStoredBytes(err error) bool {
 	}, ozerr.CodeOf(err))
 }
 
-// ask calls a datanode. After two errors that say nothing about the stored bytes, such as timeouts, the datanode counts
-// as unresponsive, and this check does not call it again.
+// ask runs call, a request to a datanode. An error about the stored bytes is an answer, and is returned at once. Any
+// other error, such as a timeout, is retried once. If the retry fails too, the datanode is recorded as unresponsive,
+// and later requests get the same error without being sent.
 func (d *data) ask(ctx context.Context, node *commonpb.Node, call func() error) error {
 	if node.Id == ompb.BackupNode { // a placeholder, not a datanode that could be called
 		d.unresponsive[node.Id] = errors.New("the restore has not copied the container from the backup yet")
 	}
+
+	const maxAttempts = 2
 	for attempt := 1; d.unresponsive[node.Id] == nil; attempt++ {
 		err := call()
 		if err == nil || isAboutStoredBytes(err) {
 			return err
 		}
-		if attempt == 2 || !ticks.Sleep(ctx, retryAfter) {
+		if attempt == maxAttempts || !ticks.Sleep(ctx, retryAfter) {
 			d.unresponsive[node.Id] = err
 		}
 	}

@@ -74,7 +74,8 @@ func nextContainer(rows Rows, after uint64) (id uint64, found bool) {
 	for _, table := range []byte{containerTable, blockTable} {
 		// Seek to the first well-formed row. In both tables, a key begins with the table's byte and the container id.
 		for key := range rows.StoredRows([]byte{table}, rowKey(table, numberBytes(after+1))) {
-			if len(key) <= idSize || number(key[1:]) <= after {
+			isTruncated := len(key) <= idSize
+			if isTruncated || number(key[1:]) <= after {
 				continue // a malformed row
 			}
 			if first := number(key[1:]); !found || first < id {

@@ -75,7 +75,9 @@ func (f *findings) add(severity ompb.Finding_Severity, kind, format string, args
 	return finding
 }
 
-// addObject adds an affected object to a finding, and reports whether it was within the limit on names.
+// addObject lists the name of an affected object in a finding, unless it is empty or already listed. All findings of
+// one severity share a budget of maxNameBytes for names. Once that is used up, addObject only marks the list as
+// incomplete, and returns false.
 func (f *findings) addObject(finding *ompb.Finding, object string) bool {
 	if finding.MoreObjects || f.nameBytes[finding.Severity] > maxNameBytes {
 		finding.MoreObjects = true

@@ -212,6 +212,9 @@ type block struct {
 	crc        uint32
 }
 
+// decodeBlock decodes the row of a block. The key is the block's id, and the value has 16 bytes:
+//
+//	reference count (4) | length (8) | CRC (4)
 func decodeBlock(key, value []byte) (block, error) {
 	if len(key) != blockIDSize || len(value) != 16 {
 		return block{}, errMalformed

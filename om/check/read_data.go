@@ -44,10 +44,10 @@ func updateCRC(crc uint32, p []byte) uint32 {
 // reading is one copy or piece of a block that is being read.
 type reading struct {
 	*replicaListing
-	crc      uint32
-	chunk    []byte   // the last one
-	problem  *flaw    // the first one
-	badUnits []uint64 // their offsets
+	crc            uint32
+	chunk          []byte   // the last one
+	problem        *flaw    // the first one
+	damagedOffsets []uint64 // their offsets
 }
 
 func (r *reading) fail(f flaw) {
@@ -74,7 +74,7 @@ func (d *data) readBlock(ctx context.Context, block block, encoding *commonpb.En
 
 	// First verify each copy against its own checksums, then verify that the shards fit together.
 	for _, reading := range readings {
-		if reading.crc != reading.stored[block.local].Crc32C || len(reading.badUnits) > 0 {
+		if reading.crc != reading.stored[block.local].Crc32C || len(reading.damagedOffsets) > 0 {
 			reading.fail(reading.flaw(KindDamagedCopy, "has bytes that do not match their checksum"))
 		}
 	}
@@ -98,7 +98,7 @@ func (d *data) readInLockstep(ctx context.Context, block block, encoding *common
 		d.buffers = append(d.buffers, make([]byte, chunkSize))
 	}
 	bytesPerNode := block.length
-	if encoding != nil {
+	if isErasureCoded := encoding != nil; isErasureCoded {
 		// A shard consists of its share of the block, followed by a trailer with checksums.
 		bytesPerNode = trailerOffset(block, encoding) + trailerLength(block)
 	}
@@ -150,10 +150,10 @@ func countDamageByOffset(readings []*reading) (damagedAt map[uint64]int, damaged
 	damagedAt = map[uint64]int{}
 	for _, reading := range readings {
 		isDamaged := reading.problem != nil && reading.problem.kind == KindDamagedCopy
-		if isDamaged && len(reading.badUnits) == 0 {
+		if isDamaged && len(reading.damagedOffsets) == 0 {
 			damagedThroughout++
 		}
-		for _, offset := range reading.badUnits {
+		for _, offset := range reading.damagedOffsets {
 			damagedAt[offset]++
 		}
 	}
@@ -161,7 +161,7 @@ func countDamageByOffset(readings []*reading) (damagedAt map[uint64]int, damaged
 }
 
 // readChunk reads the next chunk of a block from one datanode into reading.chunk, and verifies it. Checksums cover
-// units of unitSize bytes; the offsets of damaged or unreadable units are added to reading.badUnits.
+// units of unitSize bytes; the offsets of damaged or unreadable units are added to reading.damagedOffsets.
 func (d *data) readChunk(ctx context.Context, reading *reading, req *dnpb.ReadRequest, buf []byte) {
 	var resp *dnpb.ReadResponse
 	err := d.ask(ctx, reading.node, func() (err error) {
@@ -177,7 +177,7 @@ func (d *data) readChunk(ctx context.Context, reading *reading, req *dnpb.ReadRe
 		// The datanode has responded, but cannot deliver the data. So every unit of the chunk is bad.
 		reading.fail(reading.flaw(KindDamagedCopy, "has blocks that cannot be read"))
 		for unitStart := uint64(0); unitStart < req.Length; unitStart += unitSize {
-			reading.badUnits = append(reading.badUnits, req.Offset+unitStart)
+			reading.damagedOffsets = append(reading.damagedOffsets, req.Offset+unitStart)
 		}
 		return
 	}
@@ -191,7 +191,7 @@ func (d *data) readChunk(ctx context.Context, reading *reading, req *dnpb.ReadRe
 func (r *reading) findBadUnits(offset uint64, sums []uint32) {
 	for i, unit := range slices.Collect(slices.Chunk(r.chunk, unitSize)) {
 		if i >= len(sums) || updateCRC(0, unit) != sums[i] {
-			r.badUnits = append(r.badUnits, offset+uint64(i)*unitSize)
+			r.damagedOffsets = append(r.damagedOffsets, offset+uint64(i)*unitSize)
 		}
 	}
 }
@@ -211,6 +211,8 @@ type stripeVerifier struct {
 	wrongParity    map[int]bool
 }
 
+// newStripeVerifier returns a verifier that checks whether the data and parity shards of an erasure-coded block fit
+// together. The check needs all shards. encoding is nil for a replicated block.
 func newStripeVerifier(block block, encoding *commonpb.Encoding, shards []*reading) *stripeVerifier {
 	if encoding == nil || len(shards) != int(encoding.Data+encoding.Parity) {
 		return &stripeVerifier{} // verifies nothing: the block is replicated, or a shard is missing

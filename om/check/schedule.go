@@ -75,15 +75,13 @@ func (r *Retry) TryBegin(last *ompb.CheckReport, now time.Time, isSettled func()
 		*r = Retry{} // forget any earlier retry, so that a new one is allowed once the store has settled
 		return false
 	}
-	// Do not retry a failed retry: the store has been settled all along, so the result would be the same. Reports are
-	// told apart by their finishing time.
-	isFirstCallAfterRetry := r.hasRetried && r.retryFinishedNs == 0
-	if isFirstCallAfterRetry {
-		r.retryFinishedNs = last.FinishedNs // last is the retry's own report
+	// Do not retry a failed retry: the store has been settled all along, so the result would be the same.
+	retryHasJustFailed := r.hasRetried && r.retryFinishedNs == 0
+	if retryHasJustFailed {
+		r.retryFinishedNs = last.FinishedNs // lets later calls recognize the retry's report
 		return false
 	}
-	if last.FinishedNs == r.retryFinishedNs {
-		// No other check has run since the retry.
+	if isReportOfRetry := last.FinishedNs == r.retryFinishedNs; isReportOfRetry {
 		return false
 	}
 	// Give om the time to begin the repairs for which the failed check has asked.
@@ -133,6 +131,7 @@ func (q *Queue) findOrAdd(req *ompb.CheckStore) *Requested {
 	if i := slices.IndexFunc(q.runs, func(r *Requested) bool { return r.Id == req.Id }); i >= 0 {
 		return q.runs[i]
 	}
+	// The queue also holds finished checks. When it is full, drop the oldest check, but only if that has ended.
 	if len(q.runs) == maxRuns {
 		if !q.runs[0].hasEnded() {
 			return nil
@@ -213,7 +212,7 @@ func (t *Throttle) Rest(ctx context.Context) {
 	}
 	factor := t.nextRestFactor()
 	if !t.began.IsZero() && factor > 0 { // began is zero in the first call
-		worked := min(took, 10*workSlice) // a longer step has waited for something
+		worked := min(took, 10*workSlice) // time beyond this is assumed to be waiting rather than work
 		ticks.Sleep(ctx, time.Duration(factor)*worked)
 	}
 	t.began = time.Now()

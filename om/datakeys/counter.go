@@ -87,7 +87,8 @@ func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) Count {
 	// The last count may be long out of date. Only a zero stays true, provided that no gateway encrypts with the key.
 	var unused []*ompb.KeyUse
 	for _, key := range recordedKeys(tx) {
-		if key.UnusedSinceNs != 0 && !encryptsNewObjects(gateways, key) {
+		hadNoObjects := key.UnusedSinceNs != 0
+		if hadNoObjects && !encryptsNewObjects(gateways, key) {
 			unused = append(unused, key)
 		}
 	}
@@ -110,8 +111,8 @@ func (c *Counter) Lacking(tx *table.Txn, gateways []*ompb.AnnounceGateway) (line
 		if hasCounted && key.Total() == 0 {
 			continue // no object needs the key
 		}
-		if key.UnusedSinceNs != 0 {
-			continue // the recorded list has no counts, and marks unneeded keys in this way
+		if isRecordedAsUnused := key.UnusedSinceNs != 0; isRecordedAsUnused {
+			continue
 		}
 		lacking := gatewaysWithout(gateways, key)
 		if len(lacking) > 0 {
@@ -258,8 +259,8 @@ func (c *Counter) beginIfDue(rotating bool, keyrings []string) bool {
 	return true
 }
 
-// newRecord returns the request that records as many of the keys as fit. It is nil if nothing has changed, or
-// nothing can be recorded yet.
+// newRecord returns a request that stores which encryption keys are in use, listing as many keys as fit. It returns nil
+// if the same list is already stored, or if the upgrade that introduces this request is not finalized yet.
 func newRecord(tx *table.Txn, keys []*ompb.KeyUse) *ompb.RecordKeyUses {
 	const framingBytes = 4 // protobuf's tag and length of each key
 	record := &ompb.RecordKeyUses{}

@@ -34,7 +34,8 @@ type sender struct {
 	backoff ticks.Backoff // is reset when the target takes an event
 }
 
-// run delivers until ctx ends.
+// run polls for queued events and delivers them to the target until ctx ends, backing off while the target fails.
+// Between deliveries it sends test messages on request.
 func (s *sender) run(ctx context.Context, node *raftnode.Node) {
 	defer s.target.Close()
 	wait := time.NewTimer(0)

@@ -45,9 +45,10 @@ func (d *Dispatcher) trim(ctx context.Context, node *raftnode.Node, target strin
 		var waiting int
 		var oldest []*ompb.EventInfo
 		err := node.View(func(tx *table.Txn) error {
-			waiting = state.CountEvents(tx, target, d.cfg.Backlog+maxDropped)
+			countLimit := d.cfg.Backlog + maxDropped // counting further would not enlarge this batch
+			waiting = state.CountEvents(tx, target, countLimit)
 			excess := min(waiting-d.cfg.Backlog, maxDropped)
-			for _, e := range state.Events(tx, target, 0, 0) {
+			for _, e := range state.Events(tx, target, 0, 0) { // from the oldest event on
 				if len(oldest) >= excess {
 					break
 				}

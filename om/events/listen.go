@@ -92,8 +92,8 @@ func (r *Recent) since(index uint64) (events []recentEvent, last uint64, more <-
 	return events, max(r.lastIndex, index, 1), r.added
 }
 
-// Listen waits until the bucket has an event that the request asks for, and returns a page of those
-// since its last page. Without one it returns an empty page when the time is up.
+// Listen is a long poll for a bucket's events. It returns a page of the events after the cursor req.After that match
+// the request, or an empty page if none arrives within req.WaitMs. The page's Next is the cursor for the next call.
 func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.ListenEvents) *ompb.EventPage {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.WaitMs)*time.Millisecond)
 	defer cancel()
@@ -101,7 +101,8 @@ func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.Listen
 	for {
 		events, last, more := d.Recent.since(page.Next)
 		page.Next = last
-		if req.After == 0 { // a new listener only learns where the events end now
+		isNewListener := req.After == 0
+		if isNewListener { // it gets a cursor, but no past events
 			return page
 		}
 		d.fillPage(page, req, slices.DeleteFunc(events, func(e recentEvent) bool { return e.BucketID != bucket }))

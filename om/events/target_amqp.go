@@ -55,7 +55,7 @@ func (t *amqpTarget) publish(ctx context.Context, messages []payload) error {
 	if err := t.connect(ctx); err != nil {
 		return err
 	}
-	return within(ctx, t.socket, func() error { return t.send(ctx, messages) })
+	return closeOnCancel(ctx, t.socket, func() error { return t.send(ctx, messages) })
 }
 
 // connect dials the server and opens an AMQP session, unless the target has a socket already. After an error, the
@@ -68,10 +68,11 @@ func (t *amqpTarget) connect(ctx context.Context) (err error) {
 		return err
 	}
 	// The handshake in t.open takes no context, so within interrupts it by closing the socket if ctx ends.
-	return within(ctx, t.socket, t.open)
+	return closeOnCancel(ctx, t.socket, t.open)
 }
 
-// open opens a channel with confirmations.
+// open logs in over t.socket, and opens an AMQP channel on which the broker confirms each message. If the target's
+// options name an exchange type, it also declares the exchange.
 func (t *amqpTarget) open() (err error) {
 	user := t.user
 	password := t.password
@@ -88,11 +89,12 @@ func (t *amqpTarget) open() (err error) {
 	if t.channel, err = t.conn.Channel(); err != nil {
 		return err
 	}
-	if kind := t.options.Get("exchange_type"); kind != "" {
+	if exchangeType := t.options.Get("exchange_type"); exchangeType != "" {
 		durable := t.options.Get("durable") != "false"
-		deleted := t.options.Get("auto_deleted") == "true"
+		autoDelete := t.options.Get("auto_deleted") == "true"
 		const internal, noWait = false, false
-		if err := t.channel.ExchangeDeclare(t.exchange, kind, durable, deleted, internal, noWait, nil); err != nil {
+		if err := t.channel.ExchangeDeclare(t.exchange, exchangeType, durable, autoDelete, internal, noWait,
+			nil); err != nil {
 			return err
 		}
 	}

@@ -34,8 +34,8 @@ var brokerPorts = map[string]string{
 // accepts any certificate of the server.
 var tlsOptions = []string{"cacertfile", "certfile", "keyfile", "verify"}
 
-// parseBroker parses an address like amqps://user:password@host:port/path?option=value. Its errors
-// do not contain the password.
+// parseBroker parses an address like amqps://user:password@host:port/path?option=value. options names the allowed query
+// parameters, apart from those for TLS. The URL parser's errors are not passed on, because they may quote the password.
 func parseBroker(address string, trusted *x509.CertPool, options ...string) (*broker, error) {
 	u, err := url.Parse(address)
 	if err != nil || !isBrokerURL(u, address) {
@@ -49,7 +49,7 @@ func parseBroker(address string, trusted *x509.CertPool, options ...string) (*br
 	if b.options, err = url.ParseQuery(u.RawQuery); err != nil {
 		return nil, errors.New("the options in the URL are invalid")
 	}
-	encrypted := strings.HasSuffix(u.Scheme, "s")
+	encrypted := strings.HasSuffix(u.Scheme, "s") // kafkas, amqps or mqtts
 	for name := range b.options {
 		isTLSOption := encrypted && slices.Contains(tlsOptions, name)
 		if !isTLSOption && !slices.Contains(options, name) {
@@ -102,8 +102,8 @@ func (b *broker) dial(ctx context.Context) (net.Conn, error) {
 	return (&tls.Dialer{Config: b.tls}).DialContext(ctx, "tcp", b.host)
 }
 
-// within calls f, which uses conn, and closes conn if ctx ends before f returns.
-func within(ctx context.Context, conn net.Conn, f func() error) error {
+// closeOnCancel calls f, which uses conn, and closes conn if ctx ends before f returns.
+func closeOnCancel(ctx context.Context, conn net.Conn, f func() error) error {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	err := f()

@@ -26,7 +26,8 @@ func (f *file) publish(_ context.Context, messages []payload) error {
 	return f.append(lines)
 }
 
-// append writes all lines to stable storage or, as far as the disk lets it, none.
+// append adds lines to the file and syncs it. After a failure it tries to cut the file back to its old size, so that no
+// partial line remains. That is not possible for a pipe or a device.
 func (f *file) append(lines []byte) (err error) {
 	out, err := os.OpenFile(f.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o640)
 	if err != nil {

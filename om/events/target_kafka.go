@@ -36,8 +36,8 @@ func newKafka(address string, trusted *x509.CertPool) (publisher, error) {
 	t := &kafkaTarget{options: []kgo.Opt{
 		kgo.SeedBrokers(append([]string{b.host}, b.options["broker"]...)...), kgo.ClientID("ozone-om"),
 		kgo.DefaultProduceTopic(b.path), kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0),
-		// Duplicates are possible anyway, and idempotent writes need an additional permission. Without
-		// them there is one request at a time, which keeps the order.
+		// Idempotent writes would need an extra permission, and om may send an event twice anyway after a crash. Events
+		// stay in order, because without idempotence the client sends only one request at a time.
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.DisableIdempotentWrite(),
 	}}
 	if b.tls != nil {

@@ -61,7 +61,7 @@ func (t *mqttTarget) connect(ctx context.Context) (err error) {
 	p.Username = t.user
 	p.PasswordFlag = t.password != ""
 	p.Password = []byte(t.password)
-	return within(ctx, t.socket, func() error {
+	return closeOnCancel(ctx, t.socket, func() error {
 		if err := p.Write(t.socket); err != nil {
 			return err
 		}
@@ -90,7 +90,7 @@ func mqttRefusal(code byte) error {
 
 // exchange sends the messages and reads their acknowledgements.
 func (t *mqttTarget) exchange(ctx context.Context, messages []payload) error {
-	return within(ctx, t.socket, func() error {
+	return closeOnCancel(ctx, t.socket, func() error {
 		waiting := map[uint16]bool{}
 		for _, m := range messages {
 			t.messageID++

@@ -24,7 +24,8 @@ type natsTarget struct {
 	conn    *nats.Conn // nil: not connected
 }
 
-// newNATS takes nats://host:4222/subject, or tls://; user and password may be in it.
+// newNATS returns a publisher for the address nats://[user:password@]host:4222/subject, or tls://... for TLS. The
+// subject must not contain the wildcards * and >, which are only for subscribers.
 func newNATS(address string, trusted *x509.CertPool) (publisher, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
@@ -52,11 +53,13 @@ func (t *natsTarget) publish(ctx context.Context, messages []payload) error {
 	return t.conn.FlushWithContext(ctx)
 }
 
+// connect makes sure that t.conn is a live connection to the NATS server, and replaces a broken one.
 func (t *natsTarget) connect(ctx context.Context) (err error) {
 	if t.conn != nil && t.conn.IsConnected() {
 		return nil
 	}
 	t.Close()
+	// nats.Connect takes no context, so the deadline is passed as a timeout.
 	timeout := nats.DefaultTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline))

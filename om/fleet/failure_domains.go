@@ -45,7 +45,8 @@ func Exposure(replicas []FailureDomain) int {
 	return maxNeighbours
 }
 
-// Safer reports whether replicas would have a lower exposure if one of them moved to the failure domain p.
+// Safer reports whether moving any one of the replicas to the failure domain p would spread them better over machines
+// and racks, which means lowering their Exposure.
 func Safer(replicas []FailureDomain, p FailureDomain) bool {
 	now := Exposure(replicas)
 	moved := slices.Clone(replicas)

@@ -38,7 +38,8 @@ func (w *Watch) observe(now Status, opState ompb.NodeState) {
 		was = &watchedNode{health: Healthy, opState: opState, failed: map[string]bool{}}
 		w.nodes[now.ID] = was
 	}
-	// A datanode that has not sent a heartbeat to this new leader yet looks stale.
+	// After an election, each datanode looks stale until its first heartbeat reaches the new leader. That is not logged
+	// as a change, unless the silence lasts until the datanode is declared dead.
 	isHealthKnown := !now.Seen.IsZero() || now.Health == Dead
 	if isHealthKnown && now.Health != was.health {
 		was.health = now.Health
@@ -61,8 +62,8 @@ func (w *Watch) observe(now Status, opState ompb.NodeState) {
 	}
 }
 
-// healthChanged logs the new health of a datanode. That is no warning, because package problems already warns once for
-// all datanodes that are down.
+// healthChanged logs the new health of a datanode. Even a dead datanode is logged at level Info, because package
+// problems already logs a single warning for all datanodes that are down.
 func (w *Watch) healthChanged(now Status) {
 	switch now.Health {
 	case Stale:

@@ -43,8 +43,8 @@ func (o *Orders) Give(ctx context.Context, nodeID string, msg *dnpb.Order, done 
 	return err
 }
 
-// GiveOrFail queues an order that may fail. Either done or failed is called, once. withdraw cancels the
-// order: it is not sent (again), and neither function is called.
+// GiveOrFail queues an order for a datanode. When the datanode reports the outcome, either done or failed is called,
+// once. After a call of withdraw, the order is no longer sent, and neither callback runs.
 func (o *Orders) GiveOrFail(ctx context.Context, nodeID string, msg *dnpb.Order, done func(),
 	failed func(*dnpb.OrderFailure)) (withdraw func(), err error) {
 	id, err := o.ids.Take(ctx, 1)

@@ -103,7 +103,7 @@ func (p Policy) LeastAcks(layout ompb.Scheme, machines []FailureDomain) int {
 // result is nil if too few datanodes are writable. intn(k) returns a random number in [0, k).
 func (p Policy) Place(layout ompb.Scheme, nodes Datanodes, intn func(int) int) []Candidate {
 	var chosen []Candidate
-	if layout.Shards() > 0 {
+	if isErasureCoded := layout.Shards() > 0; isErasureCoded {
 		chosen = SpreadOverEmptiest(nodes.Writable, layout)
 	} else {
 		chosen = Choose(nodes.Writable, p.Replicas, nil, intn)

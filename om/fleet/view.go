@@ -32,7 +32,7 @@ func DefaultConfig() Config { return conf.WithDefaults(Config{}) }
 type View struct {
 	cfg   Config
 	now   func() time.Time
-	since time.Time // see Listening
+	since time.Time // see ListeningSince
 
 	mu      sync.Mutex
 	awake   time.Time     // when this process was last seen running; zero without WatchPauses
@@ -132,8 +132,8 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 		v.nodes[id] = datanode
 	}
 
-	// A heartbeat from a datanode's previous process normally counts as outdated. But om may have mixed up which
-	// process is the newer. So isOutdated accepts the "previous" process if the other has fallen silent.
+	// After a datanode restarts, late heartbeats of its old process are ignored. They count again if the new process
+	// falls silent, because om may have mistaken which of the two is new.
 	wasSilent := datanode.heartbeat == nil || v.healthOf(id) != Healthy
 	if datanode.isOutdated(hb, wasSilent) {
 		return !datanode.hasFullReport
@@ -200,24 +200,25 @@ func (v *View) keepOnly(nodeID string, replicas []*dnpb.ContainerReport, shards 
 	}
 }
 
-// setReplica replaces what is known of a replica; nil removes it. The caller holds mu.
-func (v *View) setReplica(nodeID string, id uint64, r *dnpb.ContainerReport) {
-	n := v.nodes[nodeID]
-	v.markIfChanged(id, n.containers[id], r)
-	n.used += spaceOf(r) - spaceOf(n.containers[id])
-	if r == nil {
-		delete(n.containers, id)
-		delete(v.holders[id], nodeID)
-		if len(v.holders[id]) == 0 {
-			delete(v.holders, id)
+// setReplica records a datanode's report about its replica of a container. A nil report removes the replica from the
+// view. The caller holds mu.
+func (v *View) setReplica(nodeID string, containerID uint64, report *dnpb.ContainerReport) {
+	node := v.nodes[nodeID]
+	v.markIfChanged(containerID, node.containers[containerID], report)
+	node.used += spaceOf(report) - spaceOf(node.containers[containerID])
+	if report == nil {
+		delete(node.containers, containerID)
+		delete(v.holders[containerID], nodeID)
+		if len(v.holders[containerID]) == 0 {
+			delete(v.holders, containerID)
 		}
 		return
 	}
-	if v.holders[id] == nil {
-		v.holders[id] = map[string]struct{}{}
+	if v.holders[containerID] == nil {
+		v.holders[containerID] = map[string]struct{}{}
 	}
-	n.containers[id] = r
-	v.holders[id][nodeID] = struct{}{}
+	node.containers[containerID] = report
+	v.holders[containerID][nodeID] = struct{}{}
 }
 
 // maxTouched bounds View.touched on an om that no longer leads.
@@ -310,8 +311,8 @@ func (v *View) AnyBarred(nodeIDs []string) bool {
 // Now returns the time that this view uses.
 func (v *View) Now() time.Time { return v.now() }
 
-// Listening returns the time since which this view has taken heartbeats.
-func (v *View) Listening() time.Time { return v.since }
+// ListeningSince returns the time since which this view has taken heartbeats.
+func (v *View) ListeningSince() time.Time { return v.since }
 
 // Changed returns a channel that is closed when a node becomes healthy.
 func (v *View) Changed() <-chan struct{} {
@@ -357,6 +358,7 @@ func (v *View) Status(id string) Status {
 	return v.status(id)
 }
 
+// status summarizes what a datanode has reported. For an unknown datanode, only ID and Health are set.
 func (v *View) status(id string) Status {
 	s := Status{ID: id, Health: v.healthOf(id)}
 	if n := v.nodes[id]; n != nil {
@@ -412,8 +414,9 @@ func (v *View) Replica(nodeID string, container uint64) (r *dnpb.ContainerReport
 	return n.containers[container], n.hasFullReport
 }
 
-// Usage returns the largest size and the largest number of blocks that the nodes reported for the
-// container. The size of a shard counts once for each data shard.
+// Usage estimates the size and the number of blocks of a container, from the largest values that the given datanodes
+// have reported for its replicas or shards. A shard holds only part of the data, so its size is scaled up: with 6 data
+// shards, a shard of 1 GiB means a container of 6 GiB.
 func (v *View) Usage(container uint64, nodeIDs []string) (bytes, blocks uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -47,9 +47,9 @@ func (s *Service) enforceBudgets(ctx context.Context, round roundState, historyB
 		if excess == 0 {
 			continue
 		}
-		stop, err := s.evictUnprotected(ctx, round, bkt, &evictionGoal{left: excess})
-		if stop || err != nil {
-			return stop, err // the goal is met or the page is full; the next round measures again
+		mustMeasureAgain, err := s.evictUnprotected(ctx, round, bkt, &evictionGoal{left: excess})
+		if mustMeasureAgain || err != nil { // the goal is met or the page is full
+			return mustMeasureAgain, err
 		}
 		// The bucket ran out of evictable versions before the goal was met, so it no longer counts towards the total.
 		totalUnprotected -= bkt.unprotectedBytes

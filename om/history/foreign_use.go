@@ -27,8 +27,8 @@ type DiskUse struct {
 	Own  uint64 // the files of the store
 	// Metadata is the size of om's files if they are not in Own; 0: unknown. They may be on this disk.
 	Metadata uint64
-	// Presumed is how much the store may have had before, if nothing is known about the disk.
-	Presumed uint64
+	// PresumedEarlierSpace is how much the store may have had before, if nothing is known about the disk.
+	PresumedEarlierSpace uint64
 }
 
 // availableToStore returns how much of the disk other programs leave to the store. The store's own writes and deletions
@@ -73,7 +73,7 @@ func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (recentlyTake
 		// begin with the figure that om's previous run has saved, or else with the caller's estimate.
 		availableBefore, isKnown := f.saved[disk]
 		if !isKnown {
-			availableBefore = use.Presumed
+			availableBefore = use.PresumedEarlierSpace
 		}
 		f.disks[disk] = &watchedDisk{last: use, peaks: []peak{{bytes: availableBefore, at: now}}}
 	}

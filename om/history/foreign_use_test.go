@@ -55,12 +55,12 @@ func TestAStartWaitsOnlyForNewFilesOfOthers(t *testing.T) {
 		use        DiskUse
 		taken      uint64
 	}{
-		{"a new store on a nearly full disk", "a", DiskUse{Free: 90, Own: 0, Presumed: 0}, 0},
-		{"the store has grown", "a", DiskUse{Free: 40, Own: 50, Presumed: 1000}, 0},
-		{"another program has taken the rest", "a", DiskUse{Free: 0, Own: 50, Presumed: 1000}, 40},
-		{"a disk of which nothing is known", "b", DiskUse{Free: 0, Own: 50, Presumed: 1000}, 950},
-		{"a restart during the shortage", "a", DiskUse{Free: 0, Own: 50, Presumed: 1000}, 40},
-		{"the store itself has taken the rest", "a", DiskUse{Free: 0, Own: 90, Presumed: 1000}, 0},
+		{"a new store on a nearly full disk", "a", DiskUse{Free: 90, Own: 0, PresumedEarlierSpace: 0}, 0},
+		{"the store has grown", "a", DiskUse{Free: 40, Own: 50, PresumedEarlierSpace: 1000}, 0},
+		{"another program has taken the rest", "a", DiskUse{Free: 0, Own: 50, PresumedEarlierSpace: 1000}, 40},
+		{"a disk of which nothing is known", "b", DiskUse{Free: 0, Own: 50, PresumedEarlierSpace: 1000}, 950},
+		{"a restart during the shortage", "a", DiskUse{Free: 0, Own: 50, PresumedEarlierSpace: 1000}, 40},
+		{"the store itself has taken the rest", "a", DiskUse{Free: 0, Own: 90, PresumedEarlierSpace: 1000}, 0},
 	} {
 		var use ForeignUse
 		if err := use.Load(path); err != nil {

@@ -24,12 +24,12 @@ import (
 
 const (
 	// A round reads the histories of all buckets, including deleted buckets, of which test jobs can
-	// leave thousands. For every bucketsPerStep histories, up to maxSteps times, the pause between
+	// leave thousands. For every bucketsPerSkip histories, up to maxSkipsPerRound times, the pause between
 	// rounds grows by one interval and the work per bucket grows by one page.
-	bucketsPerStep, maxSteps = 1000, 30
+	bucketsPerSkip, maxSkipsPerRound = 1000, 30
 
 	// minBucketsToCacheTotal is the number of histories from which PastBytes no longer adds them up at each call.
-	minBucketsToCacheTotal = bucketsPerStep
+	minBucketsToCacheTotal = bucketsPerSkip
 
 	// oneDay is the age from which versions are protected from eviction, and the period that counts as recent.
 	oneDay = state.Guarded
@@ -66,7 +66,7 @@ type Service struct {
 	freeSpace func() Space
 	metrics   *metrics
 
-	skipsPerRound    int                          // of the last round, see bucketsPerStep
+	skipsPerRound    int                          // of the last round, see bucketsPerSkip
 	intervalsToSkip  int                          // intervals until the next round
 	evictions        map[uint64]*evictionProgress // by bucket
 	shortage         atomic.Pointer[shortage]
@@ -111,8 +111,8 @@ func (s *Service) Batch(ctx context.Context) (more bool, err error) {
 	return more, err
 }
 
-// Configure writes this om's setting for the store's undo window to the raft log, unless the metadata already has that
-// value.
+// Configure writes this om's setting for the store's undo window to the raft log, if the stored value differs. Only an
+// explicit setting may shorten the window; the built-in default may not.
 func (s *Service) Configure(ctx context.Context) error {
 	var all *ompb.ClusterHistory
 	err := s.node.View(func(tx *table.Txn) error {
@@ -187,8 +187,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	moreToEvict, err := s.evictIfNeeded(ctx, round)
 	outcome.add(moreToEvict, err)
 	if err == nil && !moreToEvict {
-		// A full store must not refuse an upload while eviction might still free space. Publish that the history up to
-		// this raft index has nothing more to evict.
+		// Eviction has freed all that it will, as of this raft index. Only now may a full store refuse uploads.
 		s.examinedUpTo.Store(round.appliedIndex)
 	}
 
@@ -285,9 +284,9 @@ func (s *Service) updateBucketStatistics(buckets []bucket) {
 		return !exists
 	})
 
-	// Each round of background work reads all buckets. The more there are, the less often rounds run, and the more
-	// work each round does to make up for it.
-	s.skipsPerRound = min(len(buckets)/bucketsPerStep, maxSteps)
+	// Each round of background work reads all buckets, so run fewer rounds if there are many. With 2000 buckets, two
+	// rounds are skipped after each one that runs.
+	s.skipsPerRound = min(len(buckets)/bucketsPerSkip, maxSkipsPerRound)
 }
 
 // PastBytes returns how much space the past versions of all buckets take. Bytes that they share with other objects, for
@@ -311,11 +310,10 @@ func (s *Service) readRoundState(tx *table.Txn) roundState {
 	cutoffs := s.expiryCutoffs(tx)
 	round := roundState{appliedIndex: tx.Index()}
 
-	// Eviction may drop versions that were removed more than a day ago. If the time is uncertain, indexAtAge picks the
-	// earlier index, so that fewer versions are dropped.
+	// The clock is uncertain, so "a day ago" is a range. Each rule of eviction uses the end that keeps more versions.
+	// The early end: versions that were removed before it may be evicted.
 	round.dayAgoIndex = cutoffs.indexAtAge(oneDay)
-	// Eviction must keep recently removed versions that were written more than a day ago. Here the later index is the
-	// cautious choice, since it keeps more versions.
+	// The late end: versions that were written before it, and removed only recently, must be kept.
 	latestDayAgoNs := s.clock.Now().Latest.Add(-oneDay).UnixNano()
 	round.lastOldWriteIndex = state.IndexAt(tx, latestDayAgoNs)
 

@@ -22,13 +22,13 @@ const (
 // detector accumulates the change sets of a bucket, so that the leader reads each removal only once.
 type detector struct {
 	ompb.ChangeSetList
-	objects, bytes uint64 // of the history when the list was last complete
-	verdicts       map[changeSetID]*verdict
-	series         seriesTracker
-	slow           slowChanges
-	renames        renames
-	watchedRenames freshRenames
-	needsSave      bool // the list has changed since its routines were stored
+	seenObjects, seenBytes uint64 // of the history when the list was last complete
+	verdicts               map[changeSetID]*verdict
+	series                 seriesTracker
+	slow                   slowChanges
+	renames                renames
+	watchedRenames         freshRenames
+	needsSave              bool // the list has changed since its routines were stored
 }
 
 func newDetector() *detector {
@@ -79,8 +79,7 @@ func (s *Service) detectMassChanges(ctx context.Context, round roundState) (more
 
 			bucketWarnings, newRoutines := detector.massChanges(tx, bkt, now)
 			warnings = append(warnings, bucketWarnings...)
-			// readRemovals sets needsSave when it has read something new. During an upgrade, saving must wait
-			// until all oms know the request.
+			// Save the routines if new removals were read. During an upgrade, wait until all oms can store them.
 			if detector.needsSave && canStoreRoutines(tx) {
 				routinesToSave = append(routinesToSave, newRoutines.saveRequests(bkt.id)...)
 				detector.needsSave = false
@@ -130,11 +129,11 @@ func (s *Service) shouldWatch(bkt bucket) bool {
 // that time.
 func (d *detector) readRemovals(tx *table.Txn, bkt bucket, dayAgoIndex uint64, now time.Time) {
 	history := bkt.BucketHistory
-	historyHasChanged := d.objects != history.Objects || d.bytes != history.Bytes
+	historyHasChanged := d.seenObjects != history.Objects || d.seenBytes != history.Bytes
 	if historyHasChanged || d.hasUnreadPages() {
 		d.readPage(tx, bkt.id, dayAgoIndex, now)
-		d.objects = history.Objects
-		d.bytes = history.Bytes
+		d.seenObjects = history.Objects
+		d.seenBytes = history.Bytes
 		d.needsSave = true // tells the caller to store what it learns from the new counts
 	}
 	if d.hasUnreadPages() {
@@ -165,8 +164,7 @@ func (d *detector) readPage(tx *table.Txn, bucketID, dayAgoIndex uint64, now tim
 		return !isRename
 	}
 	onLoss := func(removal *ompb.Removal, index uint64, pastRow []byte) {
-		// countLoss treats newly written objects as temporary files. A rename makes an old object look new, so go by
-		// the version before the rename.
+		// countLoss needs the object's true age, and a rename makes an old object look new.
 		original := state.BeforeRenames(tx, bucketID, table.Past.Get(tx, pastRow))
 		d.countLoss(removal, index, original, dayAgoIndex)
 	}
@@ -213,7 +211,7 @@ func (d *detector) massChanges(tx *table.Txn, bkt bucket, now time.Time) (warnin
 		bucketPath:   bkt.path,
 		isMassChange: d.cachedMassChangeTest(tx, bkt),
 		warnSinceNs:  now.Add(-massChangeShown).UnixNano(),
-		routines:     slices.Clone(bkt.Routines),
+		precedents:   slices.Clone(bkt.Routines),
 		warnedUsers:  map[string]bool{},
 	}
 
@@ -236,7 +234,7 @@ func (d *detector) massChanges(tx *table.Txn, bkt bucket, now time.Time) (warnin
 		review.assessDailyTotal(tx, total)
 	}
 
-	return review.warnings, review.routines[len(bkt.Routines):]
+	return review.warnings, review.precedents[len(bkt.Routines):]
 }
 
 // bursts returns the change sets in which a user has removed many objects per second.
@@ -258,28 +256,27 @@ type changeReview struct {
 	isMassChange func(*ompb.ChangeSet) bool
 	warnSinceNs  int64 // changes that ended earlier are no longer shown
 
-	routines       routines          // the stored ones, followed by those that this review has added
+	precedents     routines          // the stored ones, followed by those that this review has added
 	unusualChanges []*ompb.ChangeSet // the mass changes that no routine excuses, even if they are no longer shown
 	warnings       []string
 	warnedUsers    map[string]bool
 }
 
-// assess reports a change if it has removed much of the bucket and has no precedent. advice is appended to the warning.
-//
-// A precedent is an earlier change by the same user, of more than half the size. r.routines holds the precedents, and
-// assess adds this change to them, so that a regular job is reported only once.
+// assess warns of a change that has removed much of the bucket, unless it has a precedent: an earlier change by the
+// same user, of more than half the size. The change then becomes a precedent itself, so that a regular job is reported
+// only once. advice is appended to the warning.
 func (r *changeReview) assess(change *ompb.ChangeSet, advice string) {
 	if !r.isMassChange(change) {
 		// Nobody is warned of this change, so it becomes a precedent only after a delay. Otherwise an attacker could
 		// nearly double the size at each step, and delete everything within minutes without a warning.
-		r.routines = r.routines.withPrecedent(change, routineDelay)
+		r.precedents = r.precedents.withPrecedent(change, routineDelay)
 		return
 	}
 
-	if !r.routines.hasPrecedentFor(change) {
+	if !r.precedents.hasPrecedentFor(change) {
 		r.reportUnusual(change, advice)
 	}
-	r.routines = r.routines.withPrecedent(change, 0 /* delay */)
+	r.precedents = r.precedents.withPrecedent(change, 0 /* delay */)
 }
 
 // reportUnusual records an unusual mass change. If the change is recent enough to be shown in the status, it also adds
@@ -298,7 +295,7 @@ func (r *changeReview) isRecent(change *ompb.ChangeSet) bool { return change.Las
 // assessDailyTotal adds a warning if a user's removals of the last day add up to much of the bucket, and the user has
 // done nothing like it before. The total is also remembered as a precedent for future days.
 func (r *changeReview) assessDailyTotal(tx *table.Txn, total *ompb.ChangeSet) {
-	isUnusual := r.isMassChange(total) && !r.routines.hasPrecedentFor(total)
+	isUnusual := r.isMassChange(total) && !r.precedents.hasPrecedentFor(total)
 	shouldWarn := isUnusual && r.isRecent(total)  // a warning ends an hour after the user's last removal
 	if shouldWarn && !r.warnedUsers[total.User] { // one warning about a user is enough
 		const advice = " within a day (undo that with --at and --by)"
@@ -316,7 +313,7 @@ func (r *changeReview) rememberDailyTotal(tx *table.Txn, total *ompb.ChangeSet) 
 	precedent.LastIndex = tx.Index()
 
 	// The delay keeps an attack that is still going on from serving as its own precedent.
-	r.routines = r.routines.withPrecedent(precedent, routineDelay)
+	r.precedents = r.precedents.withPrecedent(precedent, routineDelay)
 }
 
 // cachedMassChangeTest returns a function that reports whether a change set has removed much of the bucket. The
@@ -372,8 +369,8 @@ func isMassChange(tx *table.Txn, bkt bucket, change *ompb.ChangeSet) bool {
 	if state.BucketUsage(tx, info).Objects <= maxKeys {
 		return true
 	}
-	if info.Versioning == "" {
-		return false
+	if isUnversioned := info.Versioning == ""; isUnversioned {
+		return false // each object is a key, so there are too many keys
 	}
 
 	// With versioning, the usage includes noncurrent versions, so the keys have to be counted.

@@ -15,7 +15,8 @@ import (
 // changed the beginning of its key, because an empty object has no blocks that would lead to its copy.
 type renames struct{ oldPrefix, newPrefix string }
 
-// recognize reports whether a deleted version lives on under another key.
+// recognize reports whether a deletion was part of a rename, that is, whether another key has a copy of the deleted
+// version. The copy is found through the blocks that the two share.
 func (r *renames) recognize(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo) bool {
 	if deleted == nil || deleted.DeleteMarker {
 		return false

@@ -29,7 +29,8 @@ func (s *Service) schedule(ctx context.Context, b bucket) error {
 	// Expiry goes by the earliest possible time, so that an uncertain clock deletes nothing too soon.
 	var expired []*ompb.SnapshotInfo
 	for _, snapshot := range all {
-		if snapshot.ExpiresNs != 0 && snapshot.ExpiresNs <= s.clock.Now().Earliest.UnixNano() {
+		hasExpiry := snapshot.ExpiresNs != 0
+		if hasExpiry && snapshot.ExpiresNs <= s.clock.Now().Earliest.UnixNano() {
 			expired = append(expired, snapshot)
 		}
 	}

@@ -151,9 +151,9 @@ func (s *Service) evictForSpace(ctx context.Context, round roundState, goal *evi
 	return false, nil
 }
 
-// evictReplacedByUndo evicts versions that were removed in the last day, including those that an undo has replaced,
-// which are normally spared. After a ransomware attack is undone, these are the encrypted objects, which may fill the
-// disks. stop is true once the goal is met or a page of work is done.
+// evictReplacedByUndo evicts the last day's past versions, without the usual exemption for those that an undo has
+// replaced. For example, undoing a ransomware attack moves the encrypted objects into the history, where they may fill
+// the disks. stop is true once the goal is met or a page of work is done.
 func (s *Service) evictReplacedByUndo(ctx context.Context, round roundState, buckets []bucket,
 	goal *evictionGoal) (stop bool, err error) {
 	for _, bkt := range buckets {
@@ -205,15 +205,16 @@ func (s *Service) clearPurgeSuggestions() { s.purgeSuggestions.Store(nil) }
 // It may lower the goal first. stop is true if an eviction has then met the goal, or has done a whole page of work.
 func (s *Service) evictYoungOriginals(ctx context.Context, round roundState, buckets []bucket,
 	goal *evictionGoal) (stop bool, err error) {
-	areDatanodesShort := !goal.countsVersions // a goal in versions is for om's own disk
-	if areDatanodesShort {
-		// These versions are valuable, so settle for less free space than the goal has asked for.
+	isMetadataDiskShort := goal.countsVersions // the goal for the datanodes' disks counts bytes instead
+	if !isMetadataDiskShort {
+		// Originals are valuable, so normally free only the bytes that uploads need in order to continue.
 		buckets, goal.left = s.planLastResort(round.space, buckets, *goal)
 	}
 	if goal.left == 0 {
 		return false, nil // the shortage is not severe enough for the last resort
 	}
-	canTellAges := round.lastOldWriteIndex != 0 && s.clock.Good() // 0: the raft index of a day ago is unknown
+	knowsIndexOfDayAgo := round.lastOldWriteIndex != 0
+	canTellAges := knowsIndexOfDayAgo && s.clock.Good()
 	if !canTellAges {
 		return false, nil
 	}
@@ -255,7 +256,7 @@ func (s *Service) planLastResort(space Space, buckets []bucket, goal evictionGoa
 // threshold, which ransomware does not reach by overwriting each object once or twice.
 func (s *Service) likelyCaches(space Space, buckets []bucket) (caches []bucket) {
 	for _, bkt := range buckets {
-		if s.evictionProgressOf(bkt).freedBytes >= space.TurnoverOfCache() {
+		if s.evictionProgressOf(bkt).freedBytes >= space.MinEvictedFromCache() {
 			caches = append(caches, bkt)
 		}
 	}

@@ -36,7 +36,8 @@ func (s *Service) expiryCutoffs(tx *table.Txn) expiryCutoffs {
 	}
 }
 
-// indexAtAge returns the raft index up to which removals have left an undo window of this length.
+// indexAtAge returns the raft index that was current one window ago, for example 24 hours ago. Versions that were
+// removed up to that index have left the undo window. It returns 0 if the index is unknown.
 func (e expiryCutoffs) indexAtAge(window time.Duration) uint64 {
 	if index, isKnown := e.known[window]; isKnown {
 		return index
@@ -95,9 +96,8 @@ func (s *Service) expirePointsInTime(ctx context.Context, beforeNs int64) error 
 	}
 
 	request := &ompb.ExpireMoments{SettingChanges: settingRows}
-	// The request drops points in time only if BeforeNs is set. Keep them until the last page of settings, or Round
-	// would not come back for the remaining pages.
-	if !moreSettings {
+	// Drop the points in time only with the last page of settings, because there is no further call once they are gone.
+	if dropPointsInTime := !moreSettings; dropPointsInTime {
 		request.BeforeNs = beforeNs
 	}
 	_, err = s.node.Change(ctx, ompb.New(request))

@@ -135,8 +135,9 @@ func (b *Board) mayHaveUnknownHolder(now time.Time, req *ompb.LeaseJob) bool {
 	return true
 }
 
-// updateGuestFile creates or removes the guest file before r is granted. A guest is any process other than om's own.
-// After a restart, the file tells om that a guest may still have a lease.
+// updateGuestFile maintains a marker file, which tells om after a restart that a guest may still hold a lease. A guest
+// is any process other than om's own. Call it before granting r: a guest's request creates the file, and a request from
+// om's own process removes it once all leases of guests have expired.
 func (b *Board) updateGuestFile(now time.Time, r *ompb.LeaseJob) error {
 	if b.guestFile == "" {
 		return nil

@@ -37,8 +37,8 @@ func (s *Service) AbortExpiredUploads(ctx context.Context, node *raftnode.Node) 
 	return len(old) >= maxExpired, nil
 }
 
-// expiredUploads returns the requests that abort the uploads which began before a time. It stops after the page with
-// which it reaches maxExpired.
+// expiredUploads returns an abort request for each multipart upload that is older than before, in Unix nanoseconds.
+// It reads no further page of uploads once it has found maxExpired, so the result may be incomplete.
 func expiredUploads(ctx context.Context, tx *table.Txn, before int64) ([]*ompb.AbortUpload, error) {
 	var old []*ompb.AbortUpload
 	for _, b := range table.Buckets.Scan(tx, nil, nil) {

@@ -55,24 +55,24 @@ func (x *expirer) run(ctx context.Context) error {
 	return err
 }
 
-// load reads the bucket and, the first time, its rules. It returns errChanged if the bucket or its rules are gone, or
-// if the rules were replaced during the run.
-func (x *expirer) load(tx *table.Txn) error {
+// reloadBucket reads the bucket and, the first time, its rules. It returns errChanged if the bucket or its rules are
+// gone, or if the rules were replaced during the run.
+func (x *expirer) reloadBucket(tx *table.Txn) error {
 	b := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: x.ref})).GetBucket()
-	// This is the raft index at which the rules were last changed, or 0 if there are none.
-	index := b.GetDocuments()[lifecycleDocument]
-	isGone := b.GetId() != x.id || index == 0 // the bucket, or its rules
-	hasNewRules := x.config != nil && index != x.index
+	rulesIndex := b.GetDocuments()[lifecycleDocument] // the raft index of their last change; 0 without rules
+	rulesAreLoaded := x.config != nil
+	isGone := b.GetId() != x.id || rulesIndex == 0
+	hasNewRules := rulesAreLoaded && rulesIndex != x.index
 	if isGone || hasNewRules {
 		return errors.Join(tx.Err(), errChanged)
 	}
 	x.bucket = b
-	if x.config != nil {
+	if rulesAreLoaded {
 		return nil
 	}
 	d := table.Documents.Get(tx, table.DocumentKey(b.Id, lifecycleDocument))
 	config, err := expiration.Decode(d.GetContent())
-	x.index = index
+	x.index = rulesIndex
 	x.config = config
 	return errors.Join(tx.Err(), err)
 }
@@ -84,11 +84,12 @@ func (x *expirer) forEachPage(ctx context.Context, find func(*table.Txn, time.Ti
 	for more := true; more; {
 		begun := time.Now()
 		err := x.node.View(func(tx *table.Txn) error {
-			// Reload the bucket. This fails if the bucket was deleted or its rules have changed since the last page.
-			if err := x.load(tx); err != nil {
+			// This fails if the bucket was deleted or its rules have changed since the last page.
+			if err := x.reloadBucket(tx); err != nil {
 				return err
 			}
-			more = find(tx, x.clock.Now().Earliest)
+			earliestPossibleNow := x.clock.Now().Earliest // so that a fast clock expires nothing early
+			more = find(tx, earliestPossibleNow)
 			return tx.Err()
 		})
 		if err != nil {
@@ -176,7 +177,7 @@ func (f *listedVersion) withUnknownTags() expiration.Version {
 		Latest:          f.info.Latest,
 		Only:            f.isOnlyVersion,
 		NoncurrentSince: f.noncurrentSince,
-		Newer:           f.newer,
+		Newer:           f.newerNoncurrent,
 	}
 }
 

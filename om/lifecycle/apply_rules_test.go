@@ -77,7 +77,7 @@ func TestChangedVersionsStay(t *testing.T) {
 	b := read(&ompb.Request{Op: &ompb.Request_GetBucket{GetBucket: &ompb.GetBucket{Ref: ref}}}).GetBucket()
 	x := service.expirer(node, b)
 	err = node.View(func(tx *table.Txn) error {
-		if err := x.load(tx); err != nil {
+		if err := x.reloadBucket(tx); err != nil {
 			return err
 		}
 		x.findVersions(tx, &ompb.ListVersions{Ref: ref}, time.Now())
@@ -117,7 +117,7 @@ func TestChangedVersionsStay(t *testing.T) {
 	other := service.expirer(node, b)
 	other.id++
 	for _, x := range []*expirer{x, other} {
-		err := node.View(func(tx *table.Txn) error { return x.load(tx) })
+		err := node.View(func(tx *table.Txn) error { return x.reloadBucket(tx) })
 		if !errors.Is(err, errChanged) {
 			t.Errorf("%v", err)
 		}

@@ -36,7 +36,7 @@ func judged(t *testing.T, rule *expiration.Rule, requests ...*ompb.Request) *exp
 	x := New(DefaultConfig(), zerolog.Nop(), goodClock{}, space, prometheus.NewRegistry()).
 		expirer(node, created.GetBucket())
 	err = node.View(func(tx *table.Txn) error {
-		err := x.load(tx)
+		err := x.reloadBucket(tx)
 		x.findVersions(tx, &ompb.ListVersions{Ref: ref}, time.Now().AddDate(1, 0, 0))
 		return err
 	})

@@ -11,7 +11,7 @@ type listedVersion struct {
 	info            *ompb.KeyInfo
 	isOnlyVersion   bool      // its key has no other version
 	noncurrentSince time.Time // when it became noncurrent
-	newer           int       // noncurrent versions of the key that are newer, markers not counted
+	newerNoncurrent int       // noncurrent versions of the key that are newer, markers not counted
 }
 
 // versionRun turns a listing of versions, the newest of a key first, into listedVersion values. It
@@ -51,9 +51,9 @@ func noncurrentVersion(version *ompb.KeyInfo, successor *listedVersion) *listedV
 	sinceNs := max(arrivedNs, version.ModifiedNs) // a version cannot be noncurrent before its own date
 
 	// The count serves rules that retain the newest N noncurrent versions. A delete marker has no data to retain.
-	newerNoncurrent := successor.newer
+	newerNoncurrent := successor.newerNoncurrent
 	if !successor.info.Latest && !successor.info.DeleteMarker {
 		newerNoncurrent++
 	}
-	return &listedVersion{info: version, noncurrentSince: time.Unix(0, sinceNs), newer: newerNoncurrent}
+	return &listedVersion{info: version, noncurrentSince: time.Unix(0, sinceNs), newerNoncurrent: newerNoncurrent}
 }

@@ -25,7 +25,7 @@ func TestVersionRun(t *testing.T) {
 				}
 				f := listedVersion{info: v, isOnlyVersion: n == 1}
 				if i > 0 {
-					f.noncurrentSince, f.newer = time.Unix(0, v.ModifiedNs+1), newer
+					f.noncurrentSince, f.newerNoncurrent = time.Unix(0, v.ModifiedNs+1), newer
 					if !v.DeleteMarker {
 						newer++
 					}
@@ -55,8 +55,8 @@ func TestVersionRun(t *testing.T) {
 			if g.isOnlyVersion != w.isOnlyVersion {
 				rt.Fatalf("version %d is the only one: %v, want %v", i, g.isOnlyVersion, w.isOnlyVersion)
 			}
-			if g.newer != w.newer {
-				rt.Fatalf("version %d has %d newer ones, want %d", i, g.newer, w.newer)
+			if g.newerNoncurrent != w.newerNoncurrent {
+				rt.Fatalf("version %d has %d newer ones, want %d", i, g.newerNoncurrent, w.newerNoncurrent)
 			}
 			if !g.noncurrentSince.Equal(w.noncurrentSince) {
 				rt.Fatalf("version %d is noncurrent since %v, want %v", i, g.noncurrentSince, w.noncurrentSince)
@@ -72,8 +72,8 @@ func TestVersionRunAgain(t *testing.T) {
 	for _, v := range []*ompb.KeyInfo{version(true), version(false), version(false), version(true), version(false)} {
 		w.next(v)
 	}
-	if f := w.next(nil); f.newer != 0 {
-		t.Errorf("%d newer noncurrent versions, want none", f.newer)
+	if f := w.next(nil); f.newerNoncurrent != 0 {
+		t.Errorf("%d newer noncurrent versions, want none", f.newerNoncurrent)
 	}
 }
 

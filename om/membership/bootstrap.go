@@ -76,7 +76,7 @@ func (m *Member) checkNoDuplicateLeads(responses map[string]peerResponse) error 
 		return nil
 	}
 	// An empty om cannot lead. Either it led just before it lost its state, or a second process is using its id.
-	return m.checkUnique()
+	return m.checkNoDuplicateOM()
 }
 
 // chooseGroup decides from the peers' responses what an om with an empty directory does. There are three outcomes:
@@ -233,8 +233,8 @@ type peerResponse struct {
 // hasState reports whether the peer has answered, and is not empty.
 func (r peerResponse) hasState() bool { return r.err == nil && !r.info.Fresh }
 
-// askPeers sends GetGroup to all other oms at once. The response of an om of another cluster is a
-// foreignError.
+// askPeers sends GetGroup to all other oms in parallel, and returns their responses by id. For an om that belongs to
+// another cluster, dismissForeign replaces the response with a foreignError.
 func (m *Member) askPeers(ctx context.Context) map[string]peerResponse {
 	var mu sync.Mutex
 	var wg sync.WaitGroup

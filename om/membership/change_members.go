@@ -72,7 +72,7 @@ func (m *Member) Info() (*ompb.Response, error) {
 	info.Leader = group.Leader
 	info.Term = group.Term
 	info.Applied = group.Applied
-	if m.peers != nil && group.Leader != "" { // CaughtUp is only meaningful with peers and a leader
+	if hasPeersAndLeader := m.peers != nil && group.Leader != ""; hasPeersAndLeader {
 		// The om must be close to the leader, and have all changes that peers and datanodes know to be acknowledged.
 		info.CaughtUp = m.node.CheckCaughtUp() == nil && m.CheckUpToDate() == nil
 	}
@@ -199,7 +199,8 @@ const handOverLimit = 4 * time.Second
 // HandOver tries to pass leadership to another voter before this om stops. A failure is only logged:
 // the om stops anyway, and the others then elect a leader after the usual timeout.
 func (m *Member) HandOver() {
-	if m.peers == nil || !m.Leads() {
+	isOnlyOM := m.peers == nil
+	if isOnlyOM || !m.Leads() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, handOverLimit)

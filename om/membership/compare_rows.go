@@ -6,8 +6,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// difference describes how the rows of another om differ from this one's after the same entry. It returns "" if they
-// do not, or if the two have no sum of the same entry.
+// difference compares the table checksums of two oms, and describes the first mismatch, or returns "" if there is none.
+// Checksums are comparable only if they were taken after the same raft entry.
 func difference(own, theirs []*ompb.RowSum) string {
 	for _, a := range own {
 		for _, b := range theirs {

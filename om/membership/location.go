@@ -13,11 +13,12 @@ func locationOf(dir string) *ompb.Place {
 	location := &ompb.Place{}
 	location.Hostname, _ = os.Hostname()
 	location.Directory, _ = filepath.Abs(dir)
-	var found syscall.Stat_t
+	var stat syscall.Stat_t
 	dir = location.Directory
-	for syscall.Stat(dir, &found) != nil && dir != filepath.Dir(dir) { // the first start has yet to create it
+	// At the first start the directory does not exist yet. Use the device of its nearest existing ancestor then.
+	for syscall.Stat(dir, &stat) != nil && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 	}
-	location.Device = uint64(found.Dev)
+	location.Device = uint64(stat.Dev)
 	return location
 }

@@ -136,7 +136,7 @@ func (m *Member) learnProgress() {
 	witnesses := map[string]*ompb.GroupInfo{} // filled by collectReports
 	for m.ctx.Err() == nil {
 		haveAllAnswered := m.collectReports(witnesses)
-		// If this om has started from an old disk, this call sets a flag in m.progress that overrides both stages.
+		// An om that has started from a replaced disk gets no vote, in either stage, until it has caught up.
 		m.checkOwnDirectory(witnesses)
 
 		// Stage 1: vote, but only for candidates that have all the reported changes. A peer that is down must not delay

@@ -37,7 +37,7 @@ func (m *Member) openOrRejoin() (*raftnode.Node, error) {
 	if err := m.checkKeys(); err != nil {
 		return nil, err
 	}
-	if err := m.checkUnique(); err != nil {
+	if err := m.checkNoDuplicateOM(); err != nil {
 		return nil, err
 	}
 	node, err := raftnode.Open(m.raftConfig())

@@ -125,7 +125,7 @@ func (m *Member) directoriesToRecord(responses map[string]peerResponse,
 // peers whose records mention this om.
 func wasReplaced(ownID string, localRecords map[string]directoryID, witnesses map[string]*ompb.GroupInfo) bool {
 	ownDirectoryID := localRecords[ownID]
-	if ownDirectoryID <= 0 { // the directory is new, and has never been part of the group
+	if neverJoinedGroup := ownDirectoryID <= 0; neverJoinedGroup { // a new directory cannot have been replaced
 		return false
 	}
 

@@ -76,7 +76,7 @@ func (m *Member) compareKeyWithLeader() (isConfirmed bool, err error) {
 // om. The first key encrypts, and the others only decrypt. So during a key rotation, the operator may remove the old
 // keys only after this check has passed.
 func (m *Member) CheckSameFirstKey(ctx context.Context) error {
-	if m.cfg.SecretKey == nil {
+	if m.cfg.SecretKey == nil { // without authentication, there is no key
 		return nil
 	}
 	responses := m.askPeers(ctx)

@@ -16,7 +16,8 @@ import (
 // outageAfter is how long there must be no leader until this counts as an outage. Elections are faster.
 const outageAfter = 3 * time.Second
 
-// watchLeader finds out why there is no leader, for Outage and ExplainNoLeader.
+// watchLeader checks periodically whether the oms have a leader. While they have none, it keeps an explanation up to
+// date. It logs the start and the end of each outage.
 func (m *Member) watchLeader() {
 	lastSawLeader := time.Now()
 	for range ticks.Every(m.ctx, memberTick) {
@@ -35,7 +36,8 @@ func (m *Member) watchLeader() {
 		if time.Since(lastSawLeader) < outageAfter {
 			continue
 		}
-		if m.outage.Swap(&why) == nil && m.ctx.Err() == nil {
+		isNewOutage := m.outage.Swap(&why) == nil
+		if isNewOutage && m.ctx.Err() == nil { // stay quiet during shutdown
 			m.log.Error().Msg("the metadata servers have no leader: " + why)
 		}
 	}

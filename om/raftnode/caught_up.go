@@ -59,8 +59,8 @@ func (n *Node) checkCloseToLeader() error {
 		return errors.New("this metadata server is waiting for the metadata of the leader")
 	}
 
-	// This test is exact, so it needs raft's index. n.Applied skips raft's internal entries, and in an idle group might
-	// never reach commitAtStart. For the distance to the leader, those few entries do not matter.
+	// commitAtStart may be one of raft's internal entries, which n.raft.AppliedIndex counts but n.Applied does not. In
+	// an idle group, n.Applied might never reach it. For the lag, those few entries do not matter.
 	hasEarlierEntries := n.raft.AppliedIndex() >= commitAtStart
 	if hasEarlierEntries && n.Applied()+promoteLag >= leaderCommit {
 		return nil

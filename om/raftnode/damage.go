@@ -43,7 +43,8 @@ func markAsDamage(err error) error {
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// blameBadSector adds ErrDamaged to an I/O error if the state has a bad sector.
+// blameBadSector searches the node's files for a bad sector if err is an I/O error. If it finds one, it returns
+// ErrDamaged with that finding. In all other cases it returns err.
 func (n *Node) blameBadSector(err error) error {
 	if err == nil || errors.Is(err, ErrDamaged) {
 		return err
@@ -114,10 +115,10 @@ func checkFreeSpace(dir string) error {
 // whyFile contains the reason why the state beside it was moved away.
 const whyFile = "why"
 
-// QuarantineState moves the state of a stopped node into a new subdirectory, with the reason, and returns its
-// path. Nothing is deleted, and the next Open finds an empty node. If a crash interrupts the
-// move, the rest counts as damaged again and the next call moves it. It fails while a process
-// uses the directory, if there are already three such subdirectories, and if the disk is full.
+// QuarantineState moves the damaged state of a stopped node into a new subdirectory, so that the next Open finds an
+// empty node. It saves the reason there too, and returns the subdirectory's path. Nothing is deleted.
+//
+// If a crash interrupts the move, the remaining files count as damaged again, and the next call moves them.
 func QuarantineState(dir string, why error, now time.Time) (_ string, err error) {
 	lock, err := lockDir(dir)
 	if err != nil {

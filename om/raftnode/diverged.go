@@ -148,8 +148,9 @@ func (t *peerTransport) rejectUnverifiedSnapshot(rpc raft.RPC) bool {
 		return false // raft itself rejects requests of earlier terms
 	}
 	applied := t.node.fsm.applied.get()
-	wouldOverwriteState := 0 < applied && applied < req.LastLogIndex
-	if !wouldOverwriteState || isVerifiable(req, applied) {
+	hasState := applied > 0
+	wouldOverwriteState := hasState && applied < req.LastLogIndex
+	if !wouldOverwriteState || canVerifySender(req, applied) {
 		return false
 	}
 
@@ -162,9 +163,9 @@ func (t *peerTransport) rejectUnverifiedSnapshot(rpc raft.RPC) bool {
 	return true
 }
 
-// isVerifiable reports whether the receiver of a snapshot can tell a rightful leader from the leader of another copy of
+// canVerifySender reports whether a snapshot's receiver can tell a rightful leader from the leader of another copy of
 // the store. lastApplied is the index of the receiver's last entry.
-func isVerifiable(req *raft.InstallSnapshotRequest, lastApplied uint64) bool {
+func canVerifySender(req *raft.InstallSnapshotRequest, lastApplied uint64) bool {
 	if sendingLeader(req).hasCommitted {
 		return true // a majority has accepted the leader's log
 	}

@@ -20,8 +20,8 @@ func (n *Node) FindDuplicate() (address string) {
 	if err != nil {
 		return "" // the node is closed
 	}
-	inner, ok := n.trans.Transport.(raft.WithPreVote)
-	if !ok {
+	transport, canProbe := n.trans.Transport.(raft.WithPreVote)
+	if !canProbe {
 		return ""
 	}
 	own := n.cfg.self().RaftAddress
@@ -34,12 +34,13 @@ func (n *Node) FindDuplicate() (address string) {
 		// it has no effect on the receiver.
 		var resp raft.RequestPreVoteResponse
 		req := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-		err := inner.RequestPreVote(s.ID, s.Address, req, &resp)
+		err := transport.RequestPreVote(s.ID, s.Address, req, &resp)
 		if err != nil || string(resp.ID) != n.cfg.ID {
 			continue
 		}
-		// The logged address may only be another name of this node, which then sends its own address.
-		if there := decodeSender(resp.Addr); there.raft != own && there.Identity == n.Identity() {
+		responder := decodeSender(resp.Addr)
+		isThisNode := responder.raft == own // the listed address may just be another name of this machine
+		if !isThisNode && responder.Identity == n.Identity() {
 			return string(s.Address)
 		}
 	}

@@ -38,9 +38,10 @@ func newEntry(level uint32, n, size int) []byte {
 	return binary.AppendUvarint(b, uint64(n))
 }
 
-// appendRequest adds a marshalled request with its time and entropy. These are appended as
-// further protobuf fields: the last value of a field wins, so values from a client have no
-// effect, and the request is marshalled only once.
+// appendRequest appends a marshalled request to the log entry b, preceded by its length.
+//
+// To set the request's time stamp and random bytes without marshalling it again, appendRequest writes these fields
+// right after it. In protobuf the last value of a field wins, so they override anything that a client has sent.
 func appendRequest(b, req []byte, s stamp, entropy []byte) []byte {
 	n := len(req) + sizeInt(fieldTime, s.time) + sizeInt(fieldEarliest, s.earliest) + sizeInt(fieldLatest, s.latest) +
 		protowire.SizeTag(fieldEntropy) + protowire.SizeBytes(len(entropy))
@@ -96,8 +97,8 @@ func splitEntry(release ompb.Release, b []byte) (level uint32, bodies [][]byte, 
 	return level, bodies, nil
 }
 
-// decodeRequests returns requests of an entry, without fields that need a higher feature level:
-// oms of an older release ignore them.
+// decodeRequests decodes the requests of a raft entry, and clears the fields that need a feature level above level.
+// During an upgrade, oms of the older release ignore such fields, and all oms must apply an entry in the same way.
 func decodeRequests(release ompb.Release, level uint32, bodies [][]byte) ([]*ompb.Request, error) {
 	reqs := make([]*ompb.Request, len(bodies))
 	for i, body := range bodies {

@@ -43,9 +43,9 @@ type fsm struct {
 	saveIdentity func()                  // see Node.identitySaver; called after each change of the table
 	failed       func(error)             // Config.TableFailed
 
-	mu    sync.RWMutex // Restore changes db under the readers
-	db    *table.DB
-	ended bool
+	mu     sync.RWMutex // Restore changes db under the readers
+	db     *table.DB
+	closed bool
 
 	// halted is set when damage has prevented an entry from being applied. raft counts that entry as applied, so no
 	// later entry, read or checkpoint may succeed.
@@ -100,7 +100,7 @@ func (f *fsm) saveLastRequestTime(tx *table.Txn) {
 	timestamp := f.lastTime.Load()
 	lowerBound := f.earliest.Load()
 	row := binary.BigEndian.AppendUint64(nil, uint64(timestamp))
-	if lowerBound != timestamp {
+	if leaderWasUnsure := lowerBound != timestamp; leaderWasUnsure {
 		row = binary.BigEndian.AppendUint64(row, uint64(lowerBound))
 	}
 	tx.SetMeta(metaTime, row)
@@ -134,7 +134,7 @@ func (f *fsm) position() (index, term uint64) {
 func (f *fsm) close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.ended = true
+	f.closed = true
 	return f.db.Close()
 }
 
@@ -142,7 +142,7 @@ func (f *fsm) close() error {
 func (f *fsm) use(do func(*table.DB) error) error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	if f.ended || f.halted.Load() {
+	if f.closed || f.halted.Load() {
 		return errClosed()
 	}
 	return do(f.db)
@@ -152,7 +152,7 @@ func (f *fsm) use(do func(*table.DB) error) error {
 func (f *fsm) view(read func(*table.Txn) error) error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	if f.ended || f.halted.Load() {
+	if f.closed || f.halted.Load() {
 		return errClosed()
 	}
 	tx := f.db.View()
@@ -229,11 +229,12 @@ func (f *fsm) applyEntries(logs []*raft.Log) ([]any, error) {
 		}
 		out[i] = responses
 		last = l
-		if l.Index%sumInterval == 0 { // all oms commit at these entries, so that they can compare their rows
+		// The oms compare checksums of their tables, which must be taken at the same index. So they all commit here.
+		if isChecksumDue := l.Index%sumInterval == 0; isChecksumDue {
 			if err := f.commit(tx, last); err != nil {
 				return nil, err
 			}
-			f.sums.note(f.db)
+			f.sums.recordChecksum(f.db)
 			tx = nil
 		}
 	}

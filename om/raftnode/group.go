@@ -28,7 +28,8 @@ type Group struct {
 	Members []Role
 }
 
-// Group returns the group as far as this node knows it. It may be behind.
+// Group returns this node's view of the raft group, which may be out of date. The node counts as fresh only if it has
+// no stored state and knows of no leader.
 func (n *Node) Group() (Group, error) {
 	stored, err := n.readState()
 	if err != nil {

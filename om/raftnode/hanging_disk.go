@@ -26,7 +26,7 @@ func (n *Node) stallLoop() {
 	for range ticks.Every(n.ctx, watch.interval) {
 		stalledFor := n.measureStall(&watch, lastDiskProgress)
 		isStalled := stalledFor >= muteAfter
-		isMuted := isStalled && !n.alone()
+		isMuted := isStalled && !n.isOnlyVoter()
 		wasMuted := n.trans.muted.Swap(isMuted)
 
 		if wasMuted && !isMuted {
@@ -63,7 +63,7 @@ func (n *Node) measureStall(watch *stallWatch, lastDiskProgress func() time.Time
 // if there is none. It also notes any slow write that has completed, as a sign that the disk is slow but alive.
 func (n *Node) timeCurrentWrite(watch *stallWatch) time.Duration {
 	wasSlowAtLastCheck := watch.elapsed >= n.cfg.StallSilence
-	monotonicNow := n.logs.age()     // the age of the log store serves as a clock that never jumps
+	monotonicNow := n.logs.age()
 	writeID := n.logs.writing.Load() // differs for each write, and is 0 between writes
 	writingFor := watch.advance(monotonicNow, writeID)
 
@@ -113,16 +113,17 @@ type stallWatch struct {
 	elapsed time.Duration
 }
 
-// advance returns how long the current write has been in progress. write identifies it, 0 if
-// there is none; now is monotonic.
-func (w *stallWatch) advance(now time.Duration, write int64) time.Duration {
-	if write == 0 || write != w.write {
+// advance updates the stopwatch at a periodic check, and returns how long the current log write has been running.
+// writeID is 0 if nothing is being written. now comes from a monotonic clock.
+func (w *stallWatch) advance(now time.Duration, writeID int64) time.Duration {
+	isIdle := writeID == 0
+	if isIdle || writeID != w.write {
 		w.elapsed = 0
 	} else {
-		// A much longer gap between two checks means that the process was frozen, which is not the fault of the disk.
+		// Count at most two intervals. A longer gap means that the process was frozen, which is not the disk's fault.
 		w.elapsed += min(now-w.last, 2*w.interval)
 	}
 	w.last = now
-	w.write = write
+	w.write = writeID
 	return w.elapsed
 }

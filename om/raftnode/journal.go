@@ -126,9 +126,8 @@ func (n *Node) openJournal() (stored storedState, err error) {
 		return stored, err
 	}
 
-	// The replay has skipped the entries from baseIndex to appliedBeforeReplay, which an earlier version of om may have
-	// applied. Make sure that they would not block a rebuild if the table were lost. The table works now, so a failure
-	// does not prevent the start.
+	// If the table is ever lost, om must replay the whole journal, including entries from before an upgrade of om.
+	// Make sure that it could. This is only a precaution, so a failure does not prevent the start.
 	if err := n.keepJournalReplayable(baseIndex, appliedBeforeReplay); err != nil {
 		n.log.Error().Err(err).Msg("could not check the journal of an earlier version, will retry at the next start")
 	}
@@ -246,7 +245,8 @@ func (n *Node) replayJournal(lastIndex uint64) (term uint64, err error) {
 	return term, err
 }
 
-// journalEntries returns some consecutive entries from an index on, nothing if the journal lacks it.
+// journalEntries reads a batch of consecutive raft entries from the journal, starting at index. The batch is empty if
+// the journal has no entry with that index.
 func journalEntries(journal Journal, index uint64) (found []*raft.Log, err error) {
 	records, err := journal.Records(index)
 	if err != nil {

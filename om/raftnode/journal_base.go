@@ -81,7 +81,7 @@ func (w *baseWriter) writeLastPart() error {
 type baseReader struct {
 	journal         Journal
 	usePreviousBase bool
-	parts           int
+	nextPart        int
 	rest            []byte
 }
 
@@ -89,10 +89,10 @@ type baseReader struct {
 // reads the newest base, or the one before if r.usePreviousBase is set. An empty part marks the end.
 func (r *baseReader) Read(p []byte) (n int, err error) {
 	if len(r.rest) == 0 {
-		if r.rest, err = r.journal.BasePart(r.usePreviousBase, r.parts); err != nil {
+		if r.rest, err = r.journal.BasePart(r.usePreviousBase, r.nextPart); err != nil {
 			return 0, err
 		}
-		r.parts++
+		r.nextPart++
 		if len(r.rest) == 0 {
 			return 0, io.EOF
 		}

@@ -114,10 +114,11 @@ func (n *Node) awaitTerm(ctx context.Context) (uint64, error) {
 		if n.raft.State() != raft.Leader {
 			return 0, n.notLeader()
 		}
-		if n.trans.muted.Load() {
+		if n.trans.muted.Load() { // a log write hangs, so stallLoop has cut the node off from its peers
 			return 0, ozerr.New(ozerr.NotLeader, "%s cannot write its log and gives up its leadership", n.cfg.ID)
 		}
-		if term != 0 && term == n.raft.CurrentTerm() {
+		hasBegunTerm := term != 0
+		if hasBegunTerm && term == n.raft.CurrentTerm() {
 			return term, nil
 		}
 		select {
@@ -134,7 +135,7 @@ func (n *Node) awaitTerm(ctx context.Context) (uint64, error) {
 func (n *Node) WaitLeader(ctx context.Context) error {
 	for {
 		term, changed := n.leadership.get()
-		if term != 0 {
+		if isLeader := term != 0; isLeader {
 			return nil
 		}
 		select {
@@ -217,7 +218,7 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 	if id == n.cfg.ID {
 		return nil
 	}
-	if n.alone() {
+	if n.isOnlyVoter() {
 		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
 
@@ -261,8 +262,8 @@ func (n *Node) startTransfer(id string) (raft.Future, error) {
 	return n.raft.LeadershipTransferToServer(successor.ID, successor.Address), nil
 }
 
-// awaitTransfer waits for f, at most for limit: raft's own limit does not apply while its
-// main loop hangs.
+// awaitTransfer waits up to limit for the leadership transfer f to finish. raft has a timeout of its own, but that does
+// not fire while raft's main loop hangs.
 func (n *Node) awaitTransfer(ctx context.Context, f raft.Future, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

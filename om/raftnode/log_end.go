@@ -46,10 +46,10 @@ func (s *logStore) recordReached(index uint64) error {
 // reached returns the highest index that recordReached has recorded, or 0.
 func (s *logStore) reached() (uint64, error) { return s.votes.GetUint64([]byte(reachedKey)) }
 
-// checkSegmentLength returns ErrCorruptLog if entries may have been cut off the last segment. size is the size that
-// the file should have. short reports whether the file is smaller. That is no error if only unused space is missing.
+// checkSegmentLength reports whether the log's last segment file is shorter than its expected size. That is harmless if
+// only unused space is missing. If entries may be missing, the error is ErrCorruptLog.
 //
-// Invariant: a segment is allocated in its full size before its first write. So a torn write never shortens the file.
+// A torn write cannot explain a short file, because a segment is allocated in full before its first write.
 func checkSegmentLength(path string, size uint32) (short bool, err error) {
 	if info, err := os.Stat(path); err != nil || info.Size() >= int64(size) {
 		return false, err
@@ -66,7 +66,7 @@ func checkSegmentLength(path string, size uint32) (short bool, err error) {
 		switch content[at] {
 		case segment.FrameInvalid: // the unused space begins here
 			return true, nil
-		case segment.FrameCommit:
+		case segment.FrameCommit: // has no payload
 			at += frameHeader
 		default:
 			at += frameSize(content[at:])

@@ -111,7 +111,7 @@ func readSeal(dir string, info types.SegmentInfo, tail types.SegmentWriter) (*ty
 	if err != nil {
 		return nil, err
 	}
-	if !sealed || tail.LastIndex() == 0 {
+	if !sealed || tail.LastIndex() == 0 { // 0: the segment has no entries
 		return nil, nil
 	}
 	info.SealTime = time.Now()

@@ -24,7 +24,8 @@ type logWriter struct {
 	alone bool
 }
 
-// Write takes one line of hclog: "[WARN]  message: key=value".
+// Write forwards one log line of the raft library, such as "[WARN]  message: key=value", to om's log. Anything less
+// severe than a warning is logged at level Debug.
 func (w logWriter) Write(line []byte) (int, error) {
 	text := string(bytes.TrimSpace(line))
 	level := zerolog.DebugLevel

@@ -117,8 +117,8 @@ func newLogStore(log raft.LogStore, v *votes, fatal func(error), files ...io.Clo
 	return &logStore{wal: log, writer: log, votes: v, files: files, fatal: fatal, opened: time.Now()}
 }
 
-// purgedIndex returns the last index that an empty log had before all of its entries were deleted. It is 0
-// if the log is new, or not empty.
+// purgedIndex returns where a log ended before all of its entries were deleted. For example, it is 100 for an empty log
+// whose next entry will be 101. It is 0 if the log is new, or still has entries.
 func purgedIndex(dir string, w *wal.WAL, meta *metadb.BoltMetaDB) (uint64, error) {
 	last, err := w.LastIndex()
 	if err != nil || last > 0 {
@@ -182,19 +182,21 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 // StoreLog stores one entry, see StoreLogs.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// verify reads every record, as long as goOn returns true. It returns ErrCorruptLog for a bad one.
-func (s *logStore) verify(goOn func() bool) error {
+// verify reads the whole log, and returns ErrCorruptLog for a damaged record. It stops early if shouldContinue returns
+// false.
+func (s *logStore) verify(shouldContinue func() bool) error {
 	first, err := s.wal.FirstIndex()
-	if err != nil || first == 0 {
+	isEmpty := first == 0
+	if err != nil || isEmpty {
 		return err
 	}
 	last, err := s.wal.LastIndex()
 	if err != nil {
 		return err
 	}
-	for i := first; i <= last && goOn(); i++ {
-		var l raft.Log
-		err := s.GetLog(i, &l)
+	for i := first; i <= last && shouldContinue(); i++ {
+		var entry raft.Log
+		err := s.GetLog(i, &entry)
 		if err == nil {
 			continue
 		}

@@ -141,7 +141,7 @@ func (n *Node) startBackgroundLoops() {
 
 	// The timing of elections matters only if there are other voters, now or once the configured peers have joined.
 	expectsPeers := len(n.cfg.Peers) > 1
-	if expectsPeers || !n.alone() {
+	if expectsPeers || !n.isOnlyVoter() {
 		n.wg.Go(n.electionTimerLoop)
 	}
 

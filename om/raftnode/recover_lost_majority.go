@@ -84,7 +84,8 @@ func (n *Node) lastMembers(stored storedState) (voters []string, removed bool, e
 		}
 	}
 	isSelf := func(s raft.Server) bool { return string(s.ID) == n.cfg.ID }
-	removed = len(members.Servers) > 0 && !slices.ContainsFunc(members.Servers, isSelf)
+	isMembershipKnown := len(members.Servers) > 0
+	removed = isMembershipKnown && !slices.ContainsFunc(members.Servers, isSelf)
 	return voters, removed, nil
 }
 

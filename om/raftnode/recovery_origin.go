@@ -21,9 +21,9 @@ func (n *Node) noteOrigin(sourceRecovery, sourceIndex uint64) error {
 	return atomicfile.ReplaceFile(filepath.Join(n.cfg.Dir, originFile), text, atomicfile.Sync)
 }
 
-// RecoveryLacks reports whether this node was recovered from an older copy of the metadata than the given one, and so
-// lacks some of its changes. A copy is identified by the id of its last recovery and by its log index.
-func (n *Node) RecoveryLacks(recovery, index uint64) bool {
+// WasRecoveredFromOlderThan reports whether this node was recovered from an older copy of the metadata than the given
+// one, and so lacks some of its changes. A copy is identified by the id of its last recovery and by its log index.
+func (n *Node) WasRecoveredFromOlderThan(recovery, index uint64) bool {
 	last, found := readLastRecovery(n.cfg.Dir)
 	if !found || last.id != n.Identity().Recovery {
 		return false // the current recovery, if any, was made on another node, so its source is unknown here

@@ -8,18 +8,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// rehearsedCost is the minimum cost at which a client's request is rehearsed. Rehearsing a PUT would
+// minCostToRehearse is the minimum cost at which a client's request is rehearsed. Rehearsing a PUT would
 // only double the work.
-const rehearsedCost = 16
+const minCostToRehearse = 16
 
 // rehearse warms the cache for a large or internal request, by applying the request in the caller's goroutine and
 // discarding the writes. Otherwise the goroutine that applies the log would wait for the disk once for each row, and
 // hold up all other requests.
 //
-// The response only shows how the trial run went, and can be ignored. It is nil if there was no trial run.
+// The response is for tests. It is nil if the request was not rehearsed.
 func (n *Node) rehearse(req *ompb.Request) (resp *ompb.Response) {
 	kind := req.Operation().GetKind()
-	isLargeChange := kind == ompb.Operation_CHANGE && cost(req) >= rehearsedCost
+	isLargeChange := kind == ompb.Operation_CHANGE && cost(req) >= minCostToRehearse
 	if kind != ompb.Operation_INTERNAL && !isLargeChange {
 		return nil
 	}

@@ -17,7 +17,7 @@ func keysToDelete(t *testing.T, n *Node) *ompb.Request {
 	mustPropose(t, n, createVolume("vol"))
 	mustPropose(t, n, createBucket("vol", "bkt"))
 	op := &ompb.DeleteKeys{Ref: &ompb.BucketRef{Volume: "vol", Bucket: "bkt"}}
-	for i := range rehearsedCost {
+	for i := range minCostToRehearse {
 		mustPropose(t, n, commitKey("vol", "bkt", fmt.Sprint(i)))
 		op.Keys = append(op.Keys, &ompb.KeyToDelete{Key: fmt.Sprint(i), MustExist: true})
 	}

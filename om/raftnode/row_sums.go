@@ -26,8 +26,8 @@ func rowSum(tx *table.Txn) *ompb.RowSum {
 	return &ompb.RowSum{Index: tx.Index(), Term: tx.Term(), Rows: sum.Rows, Hash: sum.Hash}
 }
 
-// note saves the table's current checksum, unless it cannot be read. Only the newest keptSums checksums are kept.
-func (r *recentSums) note(db *table.DB) {
+// recordChecksum saves the table's current checksum, unless it cannot be read. Only the newest keptSums are kept.
+func (r *recentSums) recordChecksum(db *table.DB) {
 	tx := db.View()
 	defer tx.Discard()
 	if sum := rowSum(tx); tx.Err() == nil {

@@ -120,7 +120,7 @@ func (n *Node) scrubTableAndLog() ([]*ompb.Finding, error) {
 		return nil, failure // n.scrub has already begun to shut the process down
 	}
 	if failure == nil { // the content is intact, so go on to the second check
-		failure = n.verifyStart()
+		failure = n.verifyRestartable()
 	}
 
 	findings := listNewRepairs()

@@ -130,16 +130,16 @@ func (n *Node) decideToStand(askedAt time.Time) (stands bool) {
 	}
 	n.campaign.mu.Unlock()
 
-	n.letRaftNoticeSuspension() // pauses briefly if the timeout is suspended, and otherwise does nothing
+	n.pauseIfTimeoutSuspended() // or raft might start the election before it has seen the new timeout
 	return !givesWay
 }
 
-// letRaftNoticeSuspension pauses briefly if the election timeout is suspended. It is called just before raft is handed
+// pauseIfTimeoutSuspended pauses briefly if the election timeout is suspended. It is called just before raft is handed
 // a granted pre-vote.
 //
 // raft handles pending events in random order. Without the pause, it might see the pre-vote before the changed timeout,
 // and start the election with the old, short timeout.
-func (n *Node) letRaftNoticeSuspension() {
+func (n *Node) pauseIfTimeoutSuspended() {
 	const pause = campaignGrace / 10 // well below the time after which an unused suspension ends
 	if n.campaign.timeoutSuspended.Load() {
 		ticks.Sleep(n.ctx, pause)

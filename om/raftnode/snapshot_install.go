@@ -162,8 +162,11 @@ func (s *snapshots) beginInstall(index, term uint64) error {
 	return writeCheckpoint(filepath.Join(s.dir, installingFile), &checkpoint{Meta: meta, TableIndex: index})
 }
 
-// finishInstall ends the installation of a snapshot, if one has begun. applied is the index of the table. If the table
-// was replaced, the snapshot becomes the checkpoint. Otherwise the snapshot is discarded.
+// finishInstall cleans up after the installation of a snapshot, which a crash may have interrupted. It does nothing if
+// there is no installingFile. applied is the last raft index in the table.
+//
+// If the installation got as far as replacing the table, the snapshot becomes the checkpoint. Otherwise it is
+// discarded.
 func (s *snapshots) finishInstall(applied uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

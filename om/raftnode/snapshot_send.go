@@ -139,7 +139,8 @@ func (w *spaceLimitedWriter) Write(p []byte) (int, error) {
 	return w.file.Write(p)
 }
 
-// dropSpool deletes the spool file, unless it is being written.
+// dropSpool deletes the spool file, which holds a snapshot for sending to followers. If the file is being written,
+// dropSpool does nothing rather than wait.
 func (s *snapshots) dropSpool() error {
 	if !s.spooling.TryLock() {
 		return nil

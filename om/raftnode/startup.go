@@ -219,7 +219,7 @@ func (n *Node) startRaft() (err error) {
 // raft has no call for this. But whenever the heartbeat timeout is lowered, raft checks at once when it last heard from
 // a leader. A node that has just started has never heard from one, and so begins an election.
 func (n *Node) electAlone() error {
-	if !n.alone() {
+	if !n.isOnlyVoter() {
 		return nil
 	}
 	lowered := n.raft.ReloadableConfig()

@@ -162,7 +162,8 @@ func (s *snapshots) dropReplacedLog(checkpoint raft.SnapshotMeta, last uint64) e
 	var l raft.Log
 	conflicts := s.logs.GetLog(checkpoint.Index, &l) == nil && l.Term != checkpoint.Term
 	continuesCheckpoint := last >= checkpoint.Index && !conflicts
-	if last == 0 || continuesCheckpoint {
+	isLogEmpty := last == 0
+	if isLogEmpty || continuesCheckpoint {
 		return nil
 	}
 	first, err := s.logs.FirstIndex()

@@ -163,8 +163,9 @@ const originMark = " origin="
 // Raft installs a snapshot unchecked, even if it contradicts entries that the receiver has already applied. So that the
 // receiver can detect this, the attachment gives the terms of the entries that the snapshot covers.
 func (n *Node) addOrigin(req *raft.InstallSnapshotRequest) error {
+	termsInSnapshot := n.knownTerms(req.LastLogIndex)
 	origin := snapshotOrigin{
-		Trimmed: n.knownTerms(req.LastLogIndex), // despite its name, also for entries that are still in the log
+		Trimmed: termsInSnapshot,
 		// A commit proves that a majority shares this leader's history. Without one, a contradiction may be the
 		// leader's fault instead of the receiver's.
 		Unconfirmed: n.raft.CommitIndex() == 0,

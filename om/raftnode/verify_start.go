@@ -18,10 +18,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// verifyStart checks that the node could start again from its files. A running node would not otherwise notice damage
-// to them, because it has the files open, or their content in memory. If the node is closed during the check,
-// verifyStart returns the context's error.
-func (n *Node) verifyStart() (err error) {
+// verifyRestartable checks that the node could start again from its files. A running node would not otherwise notice
+// damage to them, because it has the files open, or their content in memory. If the node is closed during the check,
+// it returns the context's error.
+func (n *Node) verifyRestartable() (err error) {
 	// The node keeps changing its files, which can fail a single attempt. Make five attempts in about a second.
 	for pause := 10 * time.Millisecond; pause < time.Second; pause *= 3 {
 		if err = n.verifyFilesOnce(); err == nil {

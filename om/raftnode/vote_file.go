@@ -60,7 +60,8 @@ const (
 	voteBodyOffset   = 8
 )
 
-// openVotes opens the file in dir, or creates it.
+// openVotes opens or creates the file in dir that stores raft's term and vote. It makes the file durable first, so
+// that the node does not act on a vote that a power loss could still erase.
 func openVotes(dir string) (*votes, error) {
 	path := filepath.Join(dir, votesFile)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -79,7 +80,7 @@ func openVotes(dir string) (*votes, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A killed process may have left a copy in the page cache only.
+	// If the previous process was killed before its sync, the vote just read may exist only in the page cache.
 	if err := file.Sync(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
@@ -188,7 +189,8 @@ func readBallot(file io.ReaderAt, offset int64, buf []byte) (decoded ballot, err
 	return decoded, nil
 }
 
-// write makes b durable in the first copy, then in the second.
+// write stores b durably. The file holds two copies of the ballot. They are written and synced one after the other, so
+// that a crash can tear only one of them.
 func (v *votes) write(b ballot) error {
 	encoded, err := b.encode()
 	if err != nil {

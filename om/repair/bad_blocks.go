@@ -95,24 +95,25 @@ func (d *damage) pendingChecks() map[uint64]*planner.Check {
 	return maps.Clone(d.checks)
 }
 
-// queueBadBlocks records damaged blocks of a replica, up to the limits.
-func (d *damage) queueBadBlocks(key replicaKey, locals []uint64) {
+// queueBadBlocks records damaged blocks of a replica. Reports are dropped once there are too many damaged replicas, too
+// many blocks for this replica, or too many blocks in total.
+func (d *damage) queueBadBlocks(key replicaKey, blockIDs []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	tooManyReplicas := d.blocks[key] == nil && len(d.blocks) >= maxBadReplicas
-	if len(locals) == 0 || tooManyReplicas {
+	if len(blockIDs) == 0 || tooManyReplicas {
 		return
 	}
 	if d.blocks[key] == nil {
 		d.blocks[key] = map[uint64]bool{}
 	}
-	for _, local := range locals {
+	for _, blockID := range blockIDs {
 		known := len(d.blocks[key])
 		isWithinLimits := known < maxBadLocals && d.count < maxBadBlocks
 		fits := known == 0 || isWithinLimits // the first block is always kept, so that the replica counts as damaged
-		if fits && !d.blocks[key][local] {
+		if fits && !d.blocks[key][blockID] {
 			d.count++
-			d.blocks[key][local] = true
+			d.blocks[key][blockID] = true
 		}
 	}
 }
@@ -128,8 +129,7 @@ func (d *damage) queuedBadBlocks() map[replicaKey][]uint64 {
 	return out
 }
 
-// dequeueBadBlocks removes the given blocks from a replica's damaged blocks. Blocks that were reported in the meantime
-// remain.
+// dequeueBadBlocks removes the blocks with the ids in locals from the set of a replica's damaged blocks.
 func (d *damage) dequeueBadBlocks(key replicaKey, locals []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -20,13 +20,13 @@ type balancer struct {
 	threshold float64
 	maxBytes  uint64 // per iteration
 
-	mu        sync.Mutex
-	stopped   string // the reason; "": it is running
-	moved     uint64 // bytes
-	count     uint64 // containers
-	iteration uint32
-	budget    uint64    // bytes left in this iteration
-	pause     time.Time // no iteration before this time
+	mu          sync.Mutex
+	stopReason  string // the reason; "": it is running
+	moved       uint64 // bytes
+	count       uint64 // containers
+	iteration   uint32
+	budget      uint64    // bytes left in this iteration
+	pausedUntil time.Time // no iteration before this time
 }
 
 // newBalancer returns a running balancer with the requested settings. Settings that are zero default to those in cfg.
@@ -49,13 +49,13 @@ func (b *balancer) status() *ompb.Balancer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return &ompb.Balancer{
-		Running:         b.stopped == "",
+		Running:         b.stopReason == "",
 		Threshold:       b.threshold,
 		MaxBytes:        b.maxBytes,
 		MovedBytes:      b.moved,
 		MovedContainers: b.count,
 		Iterations:      b.iteration,
-		Stopped:         b.stopped,
+		Stopped:         b.stopReason,
 	}
 }
 
@@ -64,7 +64,7 @@ func (b *balancer) stop(why string) {
 	if b != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.stopped = cmp.Or(b.stopped, why)
+		b.stopReason = cmp.Or(b.stopReason, why)
 	}
 }
 
@@ -72,11 +72,11 @@ func (b *balancer) stop(why string) {
 func (b *balancer) endPause() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pause = time.Time{}
+	b.pausedUntil = time.Time{}
 }
 
-// arrived counts a finished move. b may be nil.
-func (b *balancer) arrived(bytes uint64) {
+// countFinishedMove counts a finished move. b may be nil.
+func (b *balancer) countFinishedMove(bytes uint64) {
 	if b != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -93,7 +93,7 @@ func (b *balancer) request(now time.Time, offers *planner.Offers) *planner.Balan
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.stopped != "" || now.Before(b.pause) {
+	if b.stopReason != "" || now.Before(b.pausedUntil) {
 		return nil
 	}
 	return &planner.Balance{Offers: offers, Threshold: b.threshold, Bytes: b.budget}
@@ -108,23 +108,23 @@ func (b *balancer) recordRound(outcome planner.Outcome, nextIteration time.Time,
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.budget -= outcome.OrderedBytes // the size of the moves that this round has started
-	if b.stopped != "" {
+	if b.stopReason != "" {
 		return
 	}
 
 	iterationMovedNothing := b.budget == b.maxBytes
 	switch {
 	case outcome.Balanced:
-		b.stopped = "balanced"
+		b.stopReason = "balanced"
 	case outcome.Idle && iterationMovedNothing:
-		b.stopped = "nothing more can be moved"
+		b.stopReason = "nothing more can be moved"
 	case outcome.Idle:
 		b.iteration++
 		b.budget = b.maxBytes
-		b.pause = nextIteration
+		b.pausedUntil = nextIteration
 	}
-	if b.stopped != "" {
-		log.Info().Str("why", b.stopped).Uint64("bytes", b.moved).Uint64("containers", b.count).
+	if b.stopReason != "" {
+		log.Info().Str("why", b.stopReason).Uint64("bytes", b.moved).Uint64("containers", b.count).
 			Msg("container balancer stopped")
 	}
 }

@@ -108,9 +108,9 @@ func (s *survey) assessAllInto(result *assessment, cache *resultCache, collectMo
 	return nil
 }
 
-// assessOutdatedInto fills in this round's assessment without scanning all containers. It assesses the containers in
-// outdated afresh, and updates their cache entries. The figures for all other containers come from the cache.
-// Containers whose cache entries have expired are first added to outdated.
+// assessOutdatedInto fills in this round's assessment without scanning all containers. It assesses only those that are
+// in outdated, to which it adds those whose cache entries have expired, and caches the new results. The figures for all
+// other containers come from the cache.
 func (s *survey) assessOutdatedInto(thisRound *assessment, cache *resultCache, outdated map[uint64]bool) error {
 	cache.addExpiredTo(outdated, s.at)
 	cache.invalidate(outdated)
@@ -137,8 +137,8 @@ func (s *survey) takeCachedResults(result *assessment, cache *resultCache) {
 	result.merge(cache.sum)
 }
 
-// noteContainersWithoutRow records in result those candidates that a datanode holds, but that have no row in the
-// metadata. All candidates that do have a row must have been assessed before.
+// noteContainersWithoutRow adds to result the candidate containers that exist on a datanode but not in om's metadata.
+// It must run after the candidates' metadata rows have been assessed.
 func (s *survey) noteContainersWithoutRow(result *assessment, cache *resultCache, candidates map[uint64]bool) {
 	for id := range candidates {
 		hasRow := cache.hasSeen(id) // assessing a row always leaves its id in the cache
@@ -333,7 +333,7 @@ func (cache *resultCache) note(survey *survey, container *evaluation.Container, 
 	}
 	cache.sum.count(counts, +1) // invalidate subtracts the counts again when it drops the entry
 
-	if container.Info.Encoding != nil {
+	if isErasureCoded := container.Info.Encoding != nil; isErasureCoded {
 		// The shards were judged against the best spread over machines and racks that the cluster allows. Remember that
 		// benchmark, because the cached verdict is void if the benchmark changes.
 		cache.leastExposures[container.Scheme()] = container.LeastExposure

@@ -87,7 +87,7 @@ func (a *assessment) summary() string {
 		maps.DeleteFunc(m, func(_ string, n int) bool { return n == 0 })
 		return m
 	}
-	return fmt.Sprintln(positive(a.containersByNode), positive(a.neededByNode), a.damagedCopies, a.unknown, a.suspectSince, a.surplusSince, a.waiting,
+	return fmt.Sprintln(positive(a.containersByNode), positive(a.neededByNode), a.damagedCopies, a.unknown, a.suspectSince, a.surplusSince, a.blocksMaintenance,
 		a.unconfirmed, a.postponedChecks, a.dueChecks, a.toFence, a.toForget, slices.Sorted(slices.Values(a.needBucketLookup)), work)
 }
 

@@ -165,7 +165,7 @@ func rereadsBlocks(step *planner.Step) bool {
 // admitFinishedCopies goes through the copies and rebuilds that datanodes have finished, and adds the new replicas and
 // shards to their replica sets. A task whose result has not been reported yet is left for a later round.
 func (m *Manager) admitFinishedCopies(ctx context.Context) error {
-	finished := m.running.copied()
+	finished := m.running.finishedCopies()
 	for _, key := range sortedReplicas(finished) {
 		task := finished[key]
 		report, hasReportedAll := m.view.Report(key.node, key.container, task.target().shard)
@@ -198,7 +198,7 @@ func (m *Manager) admitCopy(ctx context.Context, key replicaKey, task *task, rep
 	}
 	m.running.arrived(key, task, report)
 	if task.Balances {
-		m.lastBalancer().arrived(task.Bytes)
+		m.lastBalancer().countFinishedMove(task.Bytes)
 	}
 	return nil
 }

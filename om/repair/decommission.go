@@ -24,8 +24,8 @@ func (m *Manager) delaysMaintenance(c evaluation.Container, v evaluation.Verdict
 		return true // only closed containers can be copied
 	}
 	isOtherWorkingNode := func(n evaluation.Node) bool { return n.ID != node && n.Works() }
-	others := 0
-	if c.Info.Encoding != nil {
+	others := 0 // usable shards or replicas on other nodes
+	if isErasureCoded := c.Info.Encoding != nil; isErasureCoded {
 		for _, sh := range c.Shards {
 			if isOtherWorkingNode(sh.Node) && sh.Sound() {
 				others++
@@ -50,19 +50,20 @@ func (m *Manager) advanceNodeStates(ctx context.Context, survey *survey, assesse
 		id := n.Node.Id
 		var next ompb.NodeState
 		// The clock may be ahead. Go by the earliest that the true time can be, so as not to end a maintenance early.
-		isMaintenanceOver := n.UntilNs > 0 && survey.earliest.UnixNano() >= n.UntilNs
+		maintenanceHasEnd := n.UntilNs > 0
+		isMaintenanceOver := maintenanceHasEnd && survey.earliest.UnixNano() >= n.UntilNs
 		if survey.datanodes[id].State != n.State() {
 			continue // its state changed during this round; the next one handles it
 		}
 		switch n.State() {
 		case ompb.Decommissioning:
-			if assessed.containersByNode[id] == 0 { // no container is left on the node
+			if isEmpty := assessed.containersByNode[id] == 0; isEmpty {
 				next = ompb.Decommissioned
 			}
 		case ompb.EnteringMaintenance:
 			if isMaintenanceOver {
 				next = ompb.InService
-			} else if assessed.waiting[id] == 0 { // all its containers have enough copies elsewhere
+			} else if assessed.blocksMaintenance[id] == 0 { // all its containers have enough copies elsewhere
 				next = ompb.InMaintenance
 			}
 		case ompb.InMaintenance:
@@ -85,14 +86,15 @@ func (m *Manager) advanceNodeStates(ctx context.Context, survey *survey, assesse
 func (m *Manager) AdvanceNode(ctx context.Context, n *ompb.NodeInfo, next ompb.NodeState) error {
 	return m.nodes.ChangeStates(func() error {
 		current := m.nodes.Get(n.Node.Id)
-		if current.State() != n.State() || current.GetUntilNs() != n.UntilNs {
+		changedByAdmin := current.State() != n.State() || current.GetUntilNs() != n.UntilNs
+		if changedByAdmin {
 			return nil
 		}
 		op := &ompb.SetNodeState{Node: n.Node.Id, OpState: string(next), UntilNs: n.UntilNs}
 		if _, err := m.propose(ctx, ompb.New(op)); err != nil {
 			return err
 		}
-		m.nodes.SetState(n.Node.Id, next, n.UntilNs)
+		m.nodes.SetState(n.Node.Id, next, n.UntilNs) // the leader's in-memory copy of what was just stored
 		return nil
 	})
 }
@@ -111,7 +113,7 @@ func (m *Manager) forgettable(n *ompb.NodeInfo, s *survey, a *assessment) bool {
 func (s *survey) silence(id string) time.Duration {
 	seen := s.statuses[id].Seen
 	if seen.IsZero() {
-		seen = s.view.Listening() // no heartbeat since this om started
+		seen = s.view.ListeningSince() // no heartbeat since this om started
 	}
 	return s.view.Now().Sub(seen)
 }

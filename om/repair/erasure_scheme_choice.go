@@ -166,8 +166,8 @@ func (s *survey) isTooYoungToConvert(info *ompb.ContainerInfo) bool {
 		// written in its final scheme.
 		return false
 	}
-	// The age has no safety margin for a wrong clock, because converting early loses nothing. Converting late does
-	// harm: without a spare datanode, a conversion is the only way to make up for a lost or removed disk.
+	// Trust the clock. Converting too early is harmless, whereas a safety margin could delay a repair: without a spare
+	// datanode, only a conversion can make up for a lost disk.
 	closedAt := time.Unix(0, info.ModifiedNs)
 	age := s.at.Sub(closedAt)
 	return age < s.cfg.EncodeAfter

@@ -19,13 +19,15 @@ type TriedBlocks struct {
 // add marks the missing blocks of a container as tried, which means looked for in the backup. It reports whether any of
 // them had not been tried before.
 func (s *TriedBlocks) add(container uint64, missing *missingBlocks) bool {
-	// Form the union of two sets. Each set lists block ids (locals), or stands for the whole container (all).
 	tried := cmp.Or(s.blocks[container], &missingBlocks{})
-	locals := slices.Concat(tried.locals, missing.locals)
-	slices.Sort(locals)
-	union := &missingBlocks{all: tried.all || missing.all, locals: slices.Compact(locals)}
+	ids := slices.Concat(tried.blockIDs, missing.blockIDs)
+	slices.Sort(ids)
+	union := &missingBlocks{
+		wholeContainer: tried.wholeContainer || missing.wholeContainer,
+		blockIDs:       slices.Compact(ids),
+	}
 	s.blocks[container] = union
-	return union.all != tried.all || len(union.locals) > len(tried.locals)
+	return union.wholeContainer != tried.wholeContainer || len(union.blockIDs) > len(tried.blockIDs)
 }
 
 // FetchMissing schedules a repair of each container that has newly missing blocks, with the backup as an additional

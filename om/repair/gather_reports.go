@@ -123,7 +123,7 @@ func (s *survey) describe(info *ompb.ContainerInfo, hasBlocksInMetadata func() b
 
 	// Add the copies that the datanodes hold. A replicated container has shards too while it is being erasure-coded.
 	s.addShards(&container)
-	if info.Encoding != nil {
+	if isErasureCoded := info.Encoding != nil; isErasureCoded {
 		s.describeEncoded(&container, hasBlocksInMetadata)
 	} else {
 		s.describeReplicated(&container, hasBlocksInMetadata)
@@ -149,10 +149,10 @@ func (s *survey) addRepairState(container *evaluation.Container) {
 	container.Checking = check != nil
 	container.Incomplete = check != nil && check.Urgent
 
-	container.Arriving = s.load.Arriving(id)        // how many new replicas are being written
-	container.Unrepaired = s.unrepaired[id]         // reported damage has yet to be repaired
-	container.HasLostBlocks = s.missing.has(id)     // no datanode could supply some of the blocks
-	container.Fruitless = s.running.isFruitless(id) // an earlier attempt to copy it found no readable block
+	container.Arriving = s.load.Arriving(id)             // how many new replicas are being written
+	container.Unrepaired = s.unrepaired[id]              // reported damage has yet to be repaired
+	container.HasLostBlocks = s.missing.has(id)          // no datanode could supply some of the blocks
+	container.Fruitless = s.running.hasFoundNoBlocks(id) // an earlier attempt to copy it found no readable block
 }
 
 // cancelEmptyConversion lets a container keep its redundancy scheme if a conversion would have no block to copy. Such a
@@ -252,7 +252,7 @@ func (s *survey) addShards(container *evaluation.Container) {
 	info := container.Info
 
 	// Begin with the shards that should exist, as if none of them had been reported.
-	if info.Encoding != nil {
+	if isErasureCoded := info.Encoding != nil; isErasureCoded {
 		for number, node := range info.Nodes {
 			expected := fleet.Shard{Node: node, Encoding: info.Encoding, Number: number}
 			container.Shards = append(container.Shards, s.describeShard(info.Id, expected, inReplicaSet))
@@ -263,8 +263,7 @@ func (s *survey) addShards(container *evaluation.Container) {
 		i := reported.Number
 		isOnExpectedNode := i < len(container.Shards) && info.Nodes[i] == reported.Node
 		if isOnExpectedNode && container.Shards[i].ID() == reported.ID() { // the ID includes the encoding
-			// Complete the placeholder from above. A Shard keeps its report and condition in an embedded Replica. Its
-			// other fields, number and encoding, are right already.
+			// Fill in the expected shard's report and condition, which it keeps in its embedded Replica.
 			container.Shards[i].Replica = s.describeShard(info.Id, reported, inReplicaSet).Replica
 		} else if _, registered := s.datanodes[reported.Node]; registered {
 			container.Strays = append(container.Strays, s.describeShard(info.Id, reported, outsideReplicaSet))

@@ -136,8 +136,8 @@ func (n *copyCounter) cachedCopies() (cachedGroups, error) {
 			misses[id] = true
 			continue
 		}
-		// A silent datanode raises an alarm for its containers, which is false for those that are no longer in use.
-		// Only a lookup can tell. Lookups are slow, so beyond maxLookups accept the risk of a false alarm.
+		// A copy on a silent datanode matters only if its container is still in use, which takes a slow lookup to find
+		// out. Beyond maxLookups, assume that it is in use.
 		if slices.ContainsFunc(cached.nodes, isSilent) && len(misses) < maxLookups {
 			misses[id] = true
 			continue
@@ -314,17 +314,16 @@ func (n *copyCounter) hasLostNothing(container *evaluation.Container, replica ev
 // maxCopiesMissedByWrite returns how many of a container's replicas or shards an acknowledged write may have failed to
 // reach.
 func (n *copyCounter) maxCopiesMissedByWrite(container *evaluation.Container) int {
-	// A write reaches all copies unless something goes wrong. One sign of trouble is a failed write, whether carried
-	// over from the last round or newly reported.
+	// Without a sign of trouble, assume that every write has reached all copies.
 	writeMayHaveFailed := n.lastRound.isUnconfirmed(container.Info) || n.failedWrites[container.Info.Id]
-	// The other sign is a problem, such as differing copies, that has lasted too long to be just a late report.
-	if !writeMayHaveFailed && !container.SuspicionHasLasted {
+	hasLastingProblem := container.SuspicionHasLasted // for example, its copies have differed for a while
+	if !writeMayHaveFailed && !hasLastingProblem {
 		return 0
 	}
 
 	const fullReplication = 3 // a write succeeds once leastAcks of this many replicas have acknowledged it
 	optionalCopies := fullReplication - n.leastAcks
-	if container.Info.Encoding != nil {
+	if isErasureCoded := container.Info.Encoding != nil; isErasureCoded {
 		optionalCopies = container.Scheme().Parity - 1 // a write requires Data+1 of the Data+Parity shards
 	}
 	// Given the signs of trouble, assume that one copy is affected even if writes are supposed to reach them all.

@@ -12,7 +12,8 @@ func (r *running) unrepaired() map[uint64]bool {
 	containers := r.damage.awaitingRepair()
 	for key, task := range r.tasks {
 		repairsBadBlocks := len(task.Locals) > 0
-		if repairsBadBlocks || task.isUrgentCheck() {
+		looksForAbsentBlocks := task.isUrgentCheck()
+		if repairsBadBlocks || looksForAbsentBlocks {
 			containers[key.container] = true
 		}
 	}

@@ -99,7 +99,7 @@ func (s *survey) findDamage() (damage []planner.Damage, obsolete []replicaKey, _
 		// A pending check of the whole container may restore these blocks from the backup. If so, the planner waits.
 		check := s.damage.pendingCheck(replica.container)
 		damage = append(damage, planner.Damage{
-			Container: container, Node: replica.node, Locals: blockIDs, Check: check,
+			Container: container, Node: replica.node, BadBlockIDs: blockIDs, Check: check,
 		})
 	}
 	return damage, obsolete, nil

@@ -20,8 +20,8 @@ import (
 
 // missingBlocks are the blocks of one container that no reachable datanode has.
 type missingBlocks struct {
-	all             bool     // there is no replica, or there are too few shards
-	locals          []uint64 // in order
+	wholeContainer  bool     // there is no replica, or there are too few shards
+	blockIDs        []uint64 // in order
 	possibleHolders []string // see possibleHolders
 }
 
@@ -29,8 +29,8 @@ func (m *missingBlocks) has(local uint64) bool {
 	if m == nil {
 		return false
 	}
-	_, found := slices.BinarySearch(m.locals, local)
-	return found || m.all
+	_, found := slices.BinarySearch(m.blockIDs, local)
+	return found || m.wholeContainer
 }
 
 // missingIndex holds the blocks that no source had when a replica was repaired. Each round stores its changes in
@@ -171,7 +171,7 @@ func (x *missingIndex) snapshot() map[uint64]*missingBlocks {
 	defer x.mu.Unlock()
 	byContainer := map[uint64]*missingBlocks{}
 	for container, blocks := range x.blocks {
-		byContainer[container] = &missingBlocks{locals: blocks}
+		byContainer[container] = &missingBlocks{blockIDs: blocks}
 	}
 	return byContainer
 }
@@ -187,7 +187,7 @@ func (m *Manager) findMissing() (map[uint64]*missingBlocks, error) {
 	err := m.loadContainers(func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool) {
 		container := survey.describe(info, hasBlocksInMetadata)
 		if evaluation.Evaluate(container).Health == evaluation.Missing {
-			missing[info.Id] = &missingBlocks{all: true}
+			missing[info.Id] = &missingBlocks{wholeContainer: true}
 		}
 		if blocks := missing[info.Id]; blocks != nil { // for both kinds of loss
 			blocks.possibleHolders = survey.possibleHolders(info)
@@ -297,9 +297,9 @@ func (s *survey) possibleHolders(info *ompb.ContainerInfo) (ids []string) {
 			mayHoldCopy = isInReplicaSet || slices.Contains(reportedHolders, id)
 		case isInReplicaSet:
 			hasFailedDisk := slices.ContainsFunc(s.statuses[id].Disks, (*dnpb.Disk).GetFailed)
-			// Unreported replicas need no such test: a replicated container is never declared missing before all its
-			// living datanodes have reported.
-			hasUnreportedShard := info.Encoding != nil && !node.HasReported
+			// Only an erasure-coded container can be declared missing before all its living datanodes have reported.
+			isErasureCoded := info.Encoding != nil
+			hasUnreportedShard := isErasureCoded && !node.HasReported
 			mayHoldCopy = hasFailedDisk || hasUnreportedShard
 		}
 		if mayHoldCopy {

@@ -18,11 +18,11 @@ import (
 
 // Limits of missing blocks and objects.
 const (
-	maxMissingBlocks  = 1_000_000 // remembered
-	maxMissingPage    = 1000      // objects in one response
-	maxMissingCounted = 100_000   // objects
-	maxMissingLogged  = 100       // objects logged by name in one round
-	missingInterval   = time.Minute
+	maxMissingBlocks       = 1_000_000 // remembered
+	maxMissingPage         = 1000      // objects in one response
+	maxMissingCounted      = 100_000   // objects
+	maxMissingLogged       = 100       // objects logged by name in one round
+	missingRecountInterval = time.Minute
 )
 
 // MissingObjects returns one page of the objects that cannot be read, because no reachable datanode has one of their
@@ -110,10 +110,10 @@ const allBlocks = 0
 // The list is read from the table of references, which maps each block to the objects that use it. afterRow is the key
 // in that table at which the previous page ended.
 func (m *missingBlocks) blocksToVisit(container uint64, afterRow []byte) (blocks []uint64) {
-	if m.all {
+	if m.wholeContainer {
 		return []uint64{allBlocks}
 	}
-	for _, block := range m.locals {
+	for _, block := range m.blockIDs {
 		if mayHaveReferencesAfter(container, block, afterRow) {
 			blocks = append(blocks, block)
 		}
@@ -166,10 +166,10 @@ func firstMissing(blocks []*commonpb.Block, missing map[uint64]*missingBlocks) *
 
 // missingCount is what WatchMissing found last.
 type missingCount struct {
-	at         time.Time
-	version    uint64          // of the missingIndex
-	objects    map[string]bool // by name
-	containers uint64          // without any replica, or with too few shards
+	at             time.Time
+	version        uint64          // of the missingIndex
+	objects        map[string]bool // by name
+	lostContainers uint64          // without any replica, or with too few shards
 }
 
 // WatchMissing recounts the unreadable objects for the metrics if their number may have changed, and logs the names of
@@ -180,10 +180,10 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 	last := m.missing.lastCount
 	revision := m.missing.version() // changes whenever the set of missing blocks does
 	lostContainers := m.Status().ByHealth[string(evaluation.Missing)]
-	areLossesUnchanged := revision == last.version && lostContainers == last.containers
+	areLossesUnchanged := revision == last.version && lostContainers == last.lostContainers
 	// Even with the same losses, the count changes when users delete the affected objects.
 	hadMissingObjects := m.MissingObjectCount() > 0
-	isRecountDue := hadMissingObjects && m.now().Sub(last.at) >= missingInterval
+	isRecountDue := hadMissingObjects && m.now().Sub(last.at) >= missingRecountInterval
 	if areLossesUnchanged && !isRecountDue {
 		return nil
 	}
@@ -199,7 +199,7 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 	}
 
 	names := missingObjectNames(objects)
-	m.missing.lastCount = missingCount{at: m.now(), version: revision, objects: names, containers: lostContainers}
+	m.missing.lastCount = missingCount{at: m.now(), version: revision, objects: names, lostContainers: lostContainers}
 	m.missing.past.Store(int64(len(pastVersionsAndParts)))
 	m.missing.objects.Store(int64(len(names)))
 	return nil

@@ -62,7 +62,7 @@ type Manager struct {
 	requested atomic.Bool  // the next round is due
 	stopped   atomic.Bool  // by an administrator
 
-	balancerHeld atomic.Bool // an administrator has stopped the balancer; see startBalancerIfDue
+	balancerStoppedByAdmin atomic.Bool // an administrator has stopped the balancer; see startBalancerIfDue
 
 	mu  sync.Mutex
 	bal *balancer // the last one that was started, or nil
@@ -111,20 +111,20 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 	}
 	m.storedBad.rows = map[replicaKey][]uint64{}
 	m.running = &running{
-		cfg:          cfg,
-		log:          log,
-		view:         view,
-		nodes:        nodes,
-		orders:       orders,
-		now:          func() time.Time { return m.now() }, // follows m.now if a test replaces the clock
-		damage:       m.damage,
-		missing:      m.missing,
-		requestRound: m.RunSoon,
-		tasks:        map[replicaKey]*task{},
-		failures:     map[replicaKey]failure{},
-		partial:      map[heldKey]bool{},
-		verified:     map[heldKey]contentID{},
-		fruitless:    map[uint64]bool{}, // containers in which a copy or rebuild has found no block
+		cfg:           cfg,
+		log:           log,
+		view:          view,
+		nodes:         nodes,
+		orders:        orders,
+		now:           func() time.Time { return m.now() }, // follows m.now if a test replaces the clock
+		damage:        m.damage,
+		missing:       m.missing,
+		requestRound:  m.RunSoon,
+		tasks:         map[replicaKey]*task{},
+		failures:      map[replicaKey]failure{},
+		partial:       map[heldKey]bool{},
+		verified:      map[heldKey]contentID{},
+		foundNoBlocks: map[uint64]bool{}, // containers in which a copy or rebuild has found no block
 	}
 	m.lastAssessment.Store(&assessment{tally: &tally{ReplicationReport: &ompb.ReplicationReport{}}})
 	return m
@@ -259,7 +259,8 @@ func (m *Manager) ReportBadBlock(node string, id *commonpb.BlockID) {
 func (m *Manager) ReportIncompleteReplica(node string, container uint64) {
 	// The report does not say whether it is about a replica or a shard, so everything that the node holds is marked.
 	at := replicaKey{container, node}
-	m.running.notePartial(heldKey{replicaKey: at})
+	fullReplica := heldKey{replicaKey: at}
+	m.running.notePartial(fullReplica)
 	for _, shard := range m.view.Shards(container) {
 		if shard.Node == node {
 			m.running.notePartial(heldKey{at, shard.ID()})

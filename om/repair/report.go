@@ -126,12 +126,13 @@ func (t *tally) add(survey *survey, container *evaluation.Container, verdict eva
 // nodesOccupiedBy returns the datanodes that count as holding a container. A datanode cannot finish its decommissioning
 // while any container occupies it.
 func (s *survey) nodesOccupiedBy(container *evaluation.Container, verdict evaluation.Verdict) []string {
-	isEmptyAndEncoded := verdict.Health == evaluation.Empty && container.Info.Encoding != nil
+	isErasureCoded := container.Info.Encoding != nil
+	hasUnusedShards := isErasureCoded && verdict.Health == evaluation.Empty
 	nodes := make([]string, 0, len(container.Info.Nodes))
 	for i, id := range container.Info.Nodes {
-		// An encoded container can keep its replica set long after om has freed its last block, which should not delay
-		// a decommissioning. MayLeave checks that the shard on the leaving datanode has no uncommitted block either.
-		if isEmptyAndEncoded && container.Shards[i].MayLeave() {
+		// Shards can stay assigned to their datanodes long after the last block was freed. That should not hold up a
+		// decommissioning, provided that the shard has no uncommitted block either.
+		if hasUnusedShards && container.Shards[i].MayLeave() {
 			continue
 		}
 		nodes = append(nodes, s.internNodeID(id))
@@ -165,7 +166,7 @@ func isNeededByObjects(container *evaluation.Container, verdict evaluation.Verdi
 // countDamagedCopies counts a container's damaged replicas or shards on living datanodes.
 func countDamagedCopies(container *evaluation.Container) (count int) {
 	copies := container.Replicas
-	if container.Info.Encoding != nil {
+	if isErasureCoded := container.Info.Encoding != nil; isErasureCoded {
 		// Clients read an erasure-coded container only from its shards, so damage to a leftover replica does not count.
 		copies = container.Members() // the shards
 	}
@@ -189,7 +190,7 @@ func (t *tally) addUnhealthy(container *evaluation.Container, verdict evaluation
 	info := container.Info
 	if verdict.Health == evaluation.UnderReplicated { // the estimate assumes one new replica or shard
 		bytesPerCopy, _ := view.Usage(info.Id, info.Nodes)
-		if info.Encoding != nil {
+		if isErasureCoded := info.Encoding != nil; isErasureCoded {
 			bytesPerCopy = container.RebuildBytes()
 		}
 		t.BytesToCopy += bytesPerCopy
@@ -371,9 +372,8 @@ func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, withRepli
 		if !container.Goal.Unknown {
 			info.WantedScheme = verdict.Wanted.String()
 		}
-		if info.Encoding != nil {
-			// The caller has set the size from whatever the nodes hold, which may include the replicas from before the
-			// encoding. Only the current shards should count.
+		if isErasureCoded := info.Encoding != nil; isErasureCoded {
+			// So far, the size may include replicas that are left from before the encoding. Count only the shards.
 			info.UsedBytes, info.Blocks = container.Size()
 		}
 		if withReplicas {

@@ -70,7 +70,7 @@ func (s *survey) describeStorage(container *evaluation.Container, verdict evalua
 		waiting:  verdict.Waits != "",
 		exposed:  s.isExposed(container),
 	}
-	if container.Info.Encoding != nil {
+	if isErasureCoded := container.Info.Encoding != nil; isErasureCoded {
 		storage.scheme = container.Scheme()
 		asThreeReplicas := 3 * bytes
 		asShards := container.ShardBytes(storage.scheme) * uint64(storage.scheme.Shards())
@@ -152,8 +152,9 @@ func (s *survey) isExposed(container *evaluation.Container) bool {
 	}
 
 	shouldSurvive := s.lossesToSurvive()
+	isErasureCoded := container.Info.Encoding != nil
 	switch {
-	case container.Info.Encoding != nil:
+	case isErasureCoded:
 		survives := fleet.ToleranceOf(domains, container.Scheme().Parity)
 		return survives.Machines < shouldSurvive.Machines || survives.Racks < shouldSurvive.Racks
 	case container.Factor <= 1 && !container.Goal.WantsRedundancy:

@@ -29,12 +29,12 @@ type running struct {
 	missing      *missingIndex
 	requestRound func() // called after each order that has ended
 
-	mu        sync.Mutex
-	tasks     map[replicaKey]*task
-	failures  map[replicaKey]failure
-	verified  map[heldKey]contentID // replicas and shards that were compared with om's list
-	partial   map[heldKey]bool      // see isPartial
-	fruitless map[uint64]bool       // containers of which a rebuild or a conversion has found no block
+	mu            sync.Mutex
+	tasks         map[replicaKey]*task
+	failures      map[replicaKey]failure
+	verified      map[heldKey]contentID // replicas and shards that were compared with om's list
+	partial       map[heldKey]bool      // see isPartial
+	foundNoBlocks map[uint64]bool       // containers of which a rebuild or a conversion has found no block
 }
 
 // replicaKey identifies a container's replica on a node.
@@ -240,9 +240,8 @@ func (r *running) forget(isGone func(container uint64, node string) bool) {
 	maps.DeleteFunc(r.verified, func(key heldKey, _ contentID) bool { return isGone(key.container, key.node) })
 	maps.DeleteFunc(r.partial, func(key heldKey, _ bool) bool { return isGone(key.container, key.node) })
 
-	// fruitless records the containers in which a task has found no block to copy. That fact belongs to no datanode.
-	const noNode = ""
-	maps.DeleteFunc(r.fruitless, func(container uint64, _ bool) bool { return isGone(container, noNode) })
+	const noNode = "" // this finding is about the whole container
+	maps.DeleteFunc(r.foundNoBlocks, func(container uint64, _ bool) bool { return isGone(container, noNode) })
 }
 
 // sortedReplicas returns the sorted keys of a map, so that the order of steps is reproducible.

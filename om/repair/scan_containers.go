@@ -15,24 +15,24 @@ import (
 // assessment is the result of one pass over all containers. The next assessment carries some of its fields forward.
 type assessment struct {
 	*tally
-	basis            *survey
-	assessedAt       time.Time
-	suspectSince     map[uint64]time.Time  // time since which a container looks wrong
-	shortSince       map[uint64]time.Time  // time since which a container has too few replicas or shards
-	surplusSince     map[heldKey]time.Time // time since which a replica or shard can be deleted
-	waiting          map[string]int        // containers that keep a node from going into maintenance
-	unconfirmed      map[uint64]bool       // replicas may lack acknowledged blocks, see good_copies.go
-	postponedChecks  map[uint64]bool       // the regular check was due while something else was wrong
-	dueChecks        []uint64              // containers whose regular check begins now
-	toFence          []uint64              // containers to fence
-	toForget         []uint64              // containers to forget
-	retired          []uint64              // forgotten containers that a datanode has brought back
-	needBucketLookup []uint64              // containers whose buckets have to be looked up
-	work             []planner.Finding
-	toCheck          map[uint64]bool // containers of work whose replicas or shards are to be compared with om's list
-	forecast         planner.Forecast
-	movable          *planner.Offers // for the balancer
-	unknown          int             // reported containers that the metadata does not have
+	basis             *survey
+	assessedAt        time.Time
+	suspectSince      map[uint64]time.Time  // time since which a container looks wrong
+	shortSince        map[uint64]time.Time  // time since which a container has too few replicas or shards
+	surplusSince      map[heldKey]time.Time // time since which a replica or shard can be deleted
+	blocksMaintenance map[string]int        // containers that keep a node from going into maintenance
+	unconfirmed       map[uint64]bool       // replicas may lack acknowledged blocks, see good_copies.go
+	postponedChecks   map[uint64]bool       // the regular check was due while something else was wrong
+	dueChecks         []uint64              // containers whose regular check begins now
+	toFence           []uint64              // containers to fence
+	toForget          []uint64              // containers to forget
+	retired           []uint64              // forgotten containers that a datanode has brought back
+	needBucketLookup  []uint64              // containers whose buckets have to be looked up
+	work              []planner.Finding
+	toCheck           map[uint64]bool // containers of work whose replicas or shards are to be compared with om's list
+	forecast          planner.Forecast
+	movable           *planner.Offers // for the balancer
+	unknown           int             // reported containers that the metadata does not have
 
 	rebuildable int                 // see noteRebuildable
 	backlogs    map[string]*backlog // by the kinds of ompb.Work
@@ -87,18 +87,18 @@ func (s *survey) addForecast(assessed *assessment) {
 
 func (s *survey) newAssessment() *assessment {
 	return &assessment{
-		tally:           newTally(s),
-		basis:           s,
-		assessedAt:      s.at,
-		suspectSince:    map[uint64]time.Time{},
-		shortSince:      map[uint64]time.Time{},
-		surplusSince:    map[heldKey]time.Time{},
-		waiting:         map[string]int{},
-		postponedChecks: map[uint64]bool{},
-		unconfirmed:     map[uint64]bool{},
-		toCheck:         map[uint64]bool{},
-		movable:         planner.NewOffers(),
-		backlogs:        map[string]*backlog{},
+		tally:             newTally(s),
+		basis:             s,
+		assessedAt:        s.at,
+		suspectSince:      map[uint64]time.Time{},
+		shortSince:        map[uint64]time.Time{},
+		surplusSince:      map[heldKey]time.Time{},
+		blocksMaintenance: map[string]int{},
+		postponedChecks:   map[uint64]bool{},
+		unconfirmed:       map[uint64]bool{},
+		toCheck:           map[uint64]bool{},
+		movable:           planner.NewOffers(),
+		backlogs:          map[string]*backlog{},
 	}
 }
 
@@ -187,7 +187,7 @@ func (a *assessment) noteMaintenanceDelays(survey *survey, container *evaluation
 	for _, node := range container.Info.Nodes {
 		isEntering := survey.datanodes[node].State == ompb.EnteringMaintenance
 		if isEntering && survey.delaysMaintenance(*container, verdict, node) {
-			a.waiting[node]++
+			a.blocksMaintenance[node]++
 		}
 	}
 }
@@ -215,15 +215,15 @@ func concernsPlanner(container *evaluation.Container, verdict evaluation.Verdict
 // copy.
 func (a *assessment) noteProblemStartTimes(last *assessment, container uint64, v evaluation.Verdict, now time.Time) {
 	if v.Suspect {
-		a.suspectSince[container] = since(last.suspectSince, container, now)
+		a.suspectSince[container] = firstSeen(last.suspectSince, container, now)
 	}
 	if v.Health == evaluation.UnderReplicated {
-		a.shortSince[container] = since(last.shortSince, container, now)
+		a.shortSince[container] = firstSeen(last.shortSince, container, now)
 	}
 	for _, action := range v.Actions {
 		if action.Kind == evaluation.Delete || action.Kind == evaluation.Discard {
 			held := subjectOf(container, action)
-			a.surplusSince[held] = since(last.surplusSince, held, now)
+			a.surplusSince[held] = firstSeen(last.surplusSince, held, now)
 		}
 	}
 }
@@ -256,8 +256,8 @@ func (a *assessment) noteHousekeeping(survey *survey, container *evaluation.Cont
 	}
 }
 
-// since returns the time that the last assessment recorded for key, or now if there is none.
-func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
+// firstSeen returns the time that the last assessment recorded for key, or now if there is none.
+func firstSeen[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 	if at, noted := last[key]; noted {
 		return at
 	}

@@ -20,7 +20,7 @@ func (m *Manager) Control(c *ompb.ControlReplication) error {
 	case ompb.ControlReplication_START_BALANCER:
 		return m.startBalancer(c.GetBalancer())
 	case ompb.ControlReplication_STOP_BALANCER:
-		m.balancerHeld.Store(true)
+		m.balancerStoppedByAdmin.Store(true)
 		m.lastBalancer().stop("stopped by the administrator")
 	default:
 		return ozerr.New(ozerr.InvalidArgument, "unknown action on replication: %d", c.Action)
@@ -41,7 +41,7 @@ func (m *Manager) startBalancer(options *ompb.Balancer) error {
 		return ozerr.New(ozerr.InvalidRequest, "the container balancer is running")
 	}
 	m.bal = b
-	m.balancerHeld.Store(false) // allows routine starts again, if an administrator's stop had suspended them
+	m.balancerStoppedByAdmin.Store(false) // allows automatic starts again
 	return nil
 }
 
@@ -60,9 +60,9 @@ func (m *Manager) balancing() *balancer {
 	return nil
 }
 
-// balanceAgain is the time after which the balancer gets another try. It cannot move the containers that are being
+// balancerRetryInterval is the time until the balancer's next try. It cannot move the containers that are being
 // closed or repaired, which may be all of them just after a disk or a machine was added.
-const balanceAgain = 5 * time.Minute
+const balancerRetryInterval = 5 * time.Minute
 
 // startBalancerIfDue starts the balancer automatically if some datanodes are much fuller than others. That matters most
 // after a disk was added to a full store: one empty disk does not help by itself, because a write needs space on
@@ -74,7 +74,7 @@ func (s *survey) startBalancerIfDue() {
 		return // space is not short, and Config.AlwaysBalance is off or suspended
 	}
 	capacityChanged := capacity != s.balancedCapacity // since the last automatic start
-	if !capacityChanged && s.at.Sub(s.balancedAt) < balanceAgain {
+	if !capacityChanged && s.at.Sub(s.balancedAt) < balancerRetryInterval {
 		return // too early for another attempt
 	}
 	if !s.allReported || s.stopped.Load() {
@@ -103,6 +103,6 @@ func (s *survey) startBalancerIfDue() {
 // Config.AlwaysBalance. An administrator who stops the balancer suspends that setting until the cluster's capacity
 // exceeds the capacity at the last automatic start.
 func (s *survey) balancesRoutinely(capacity uint64) bool {
-	isSuspended := s.balancerHeld.Load() && capacity <= s.balancedCapacity
+	isSuspended := s.balancerStoppedByAdmin.Load() && capacity <= s.balancedCapacity
 	return s.cfg.AlwaysBalance && !isSuspended
 }

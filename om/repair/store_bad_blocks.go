@@ -41,17 +41,17 @@ func (m *Manager) SaveBadBlocks(ctx context.Context) error {
 	either := maps.Clone(stored)
 	maps.Copy(either, bad)
 	for _, at := range sortedReplicas(either) {
-		locals := bad[at]
-		if len(locals) > 0 && containsAll(stored[at], locals) {
+		blockIDs := bad[at]
+		if len(blockIDs) > 0 && containsAll(stored[at], blockIDs) {
 			continue // the row may also list repaired blocks, which does no harm
 		}
-		row := &ompb.SetBadBlocks{Container: at.container, Node: at.node, Locals: locals}
+		row := &ompb.SetBadBlocks{Container: at.container, Node: at.node, Locals: blockIDs}
 		if _, err := m.propose(ctx, ompb.New(row)); err != nil {
 			stored[at] = nil // the row may have either content, so the next call writes it again
 			return err
 		}
-		stored[at] = locals
-		if len(locals) == 0 {
+		stored[at] = blockIDs
+		if len(blockIDs) == 0 {
 			delete(stored, at)
 		}
 	}

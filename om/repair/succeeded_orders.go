@@ -69,12 +69,11 @@ func (r *running) finishFullRepair(key replicaKey, task *task, reported reported
 		return
 	}
 
-	// A full repair succeeds only if the copy ends up with every block, including any that om has recorded as lost. But
-	// unless the repair has read those blocks, they may be present and yet damaged. Queue them as bad blocks, so that
-	// another task reads them.
+	// The copy now has every block, so the record of missing blocks is cleared below. But a block that is present may
+	// still be damaged. Unless this repair has read the blocks, have another task read those that were missing.
 	if !rereadsBlocks(&task.Step) {
-		presumedLost := r.missing.of(key.container)
-		r.damage.queueBadBlocks(key, presumedLost)
+		formerlyMissing := r.missing.of(key.container)
+		r.damage.queueBadBlocks(key, formerlyMissing)
 	}
 	r.clearMissingAndFailures(key, task)
 	delete(r.tasks, key)
@@ -108,22 +107,21 @@ func (r *running) stillMissing(key replicaKey, task *task) []uint64 {
 	if len(missing) == 0 || r.successProvesBlocksExist(key, task) {
 		return nil
 	}
-	// The task has repaired a shard that had no known gaps, which can succeed without reading any block. Only a shard
-	// with gaps needs to read the blocks, so a block stays missing if the repair of such a shard has failed on it.
+	// This task may have succeeded without reading any block. So go by the container's other repairs: a block stays
+	// missing as long as one of them cannot find it.
 	return r.blocksThatRepairsFailedOn(key.container, missing)
 }
 
 // successProvesBlocksExist reports whether om takes the success of a task as evidence that blocks recorded as missing
 // can be read again. The caller holds mu.
 func (r *running) successProvesBlocksExist(key replicaKey, task *task) bool {
-	isShardRepair := task.Kind == evaluation.Repair && task.Encoding != nil
+	isErasureCoded := task.Encoding != nil
+	isShardRepair := task.Kind == evaluation.Repair && isErasureCoded
 	if !isShardRepair {
 		return true // a replica holds whole blocks, and a new shard is computed from whole blocks
 	}
 
-	// A shard holds one piece of each block. If the shard has all its pieces, its repair has nothing to do, and
-	// succeeds even if the other pieces of a block are lost. If the shard had gaps, the repair had to read whole blocks
-	// from the other shards to fill them, and would have failed on a lost block.
+	// The repair of a shard reads blocks only to fill the shard's gaps. Without gaps, its success proves nothing.
 	hasFailedBefore := r.failures[key].count > 0 // suggests that an earlier repair met a gap that it could not fill
 	wasKnownToHaveGaps := r.partial[task.target()]
 	return hasFailedBefore || wasKnownToHaveGaps
@@ -148,8 +146,9 @@ func (r *running) blocksThatRepairsFailedOn(container uint64, sortedCandidates [
 	return blocks
 }
 
-// copied returns the finished copies and rebuilds.
-func (r *running) copied() map[replicaKey]*task {
+// finishedCopies returns the copies and rebuilds that datanodes have finished. Only these kinds of task stay in
+// r.tasks when they are done, because their results must still be added to the replica set.
+func (r *running) finishedCopies() map[replicaKey]*task {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	done := map[replicaKey]*task{}
@@ -175,17 +174,17 @@ func (r *running) arrived(key replicaKey, task *task, report *dnpb.ContainerRepo
 }
 
 // endWithoutBlocks ends a copy or rebuild that has found no block to write. Another attempt would find none either, so
-// the task counts as failed, and the container is marked as fruitless to copy.
+// the task counts as failed, and the container is recorded in foundNoBlocks.
 func (r *running) endWithoutBlocks(key replicaKey, t *task) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.endAsFailed(key, t, r.now())
-	r.fruitless[key.container] = true
+	r.foundNoBlocks[key.container] = true
 }
 
-// isFruitless reports whether a copy or rebuild of the container has found no block to write.
-func (r *running) isFruitless(container uint64) bool {
+// hasFoundNoBlocks reports whether a copy or rebuild of the container has found no block to write.
+func (r *running) hasFoundNoBlocks(container uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.fruitless[container]
+	return r.foundNoBlocks[container]
 }

@@ -35,8 +35,8 @@ type releasePlanner struct {
 
 // defaultChange is a change of the default retention.
 type defaultChange struct {
-	by         *ompb.Author
-	hadDefault bool // before the change
+	by               *ompb.Author
+	hadDefaultBefore bool // before the change
 	// firstHostileChange is nil unless the attacker has made this change. Then it is the earliest of the attacker's
 	// consecutive changes, and its field Before is the default that should have applied.
 	firstHostileChange *ompb.SettingChange
@@ -170,10 +170,10 @@ func (r *releasePlanner) readDefaults(tx *table.Txn, bucket *ompb.BucketInfo) {
 		} else if firstOfRun == nil {
 			firstOfRun = change
 		}
-		// isNoOp needs this to tell a default that was removed from one that never existed.
+		// A default that was removed must be told from one that never existed.
 		hadDefault := change.Before.GetProperty().GetObjectLock().GetMode() != ""
 		r.defaults = append(r.defaults, defaultChange{
-			by: change.By, hadDefault: hadDefault, firstHostileChange: firstOfRun,
+			by: change.By, hadDefaultBefore: hadDefault, firstHostileChange: firstOfRun,
 		})
 	}
 
@@ -235,8 +235,9 @@ func (r *releasePlanner) withoutNoOps(changes []*ompb.LockChange) []*ompb.LockCh
 // somebody had removed the bucket's default, because the version has then missed a protection.
 func (r *releasePlanner) isNoOp(change *ompb.LockChange) bool {
 	if isUnlockedUpload(change) {
+		// There was no default at the time of the upload. If there was one before its last change, it was removed.
 		lastChangeOfDefault := r.defaultChangeBehind(change)
-		wasDefaultRemoved := lastChangeOfDefault.hadDefault
+		wasDefaultRemoved := lastChangeOfDefault.hadDefaultBefore
 		return !wasDefaultRemoved
 	}
 	return false
@@ -313,8 +314,7 @@ func (r *releasePlanner) withLegitimateDefault(lock *ompb.LockChange, version *o
 	return &ompb.LockChange{
 		By:        lock.By,
 		Retention: legitimateDefault.RetentionFrom(version.ModifiedNs),
-		// A lock is attributed to the last change of the default strictly before the log position DefaultAt. With this
-		// position, that is the legitimate change.
+		// The lock now comes from the default that was in effect just before this position in the raft log.
 		DefaultAt: firstHostileChange.By.Position,
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// AuditRevocation writes an audit record if a request is a step of "ozone admin revoke", which reverts what a stolen
+// AuditIfRevocation writes an audit record if a request is a step of "ozone admin revoke", which reverts what a stolen
 // key has done. err is the result of the step.
-func AuditRevocation(log zerolog.Logger, req *ompb.Request, err error) {
+func AuditIfRevocation(log zerolog.Logger, req *ompb.Request, err error) {
 	// Only a revocation and the undo of a bucket's settings set UndoesSetting, and the latter never changes IAM.
 	iamChange := req.GetChangeIam()
 	isRevocation := req.UndoesSetting && iamChange != nil

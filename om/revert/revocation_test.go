@@ -13,7 +13,7 @@ func TestRevocationIsAudited(t *testing.T) {
 	req := ompb.New(&ompb.ChangeIAM{Documents: []*ompb.IAMDocument{{Name: "user/evil"}}})
 	var log strings.Builder
 	for _, req.UndoesSetting = range []bool{false, true} {
-		AuditRevocation(zerolog.New(&log).Level(zerolog.ErrorLevel), req, nil)
+		AuditIfRevocation(zerolog.New(&log).Level(zerolog.ErrorLevel), req, nil)
 	}
 	if want := `"names":["user/evil"]`; strings.Count(log.String(), want) != 1 {
 		t.Errorf("want one record with %s: %s", want, &log)

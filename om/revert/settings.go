@@ -374,7 +374,7 @@ func (p *settingsPlan) keepLockAndVersioningOn(undo step) step {
 // user sees the text next to the setting's name.
 func (p *settingsPlan) reasonNotToRevert(undo step, changes changeSeries) string {
 	atNs := p.request.At.GetTimeNs() // 0 if the request names a snapshot or a raft index
-	// This value of the ownership setting disables ACLs. For any other setting, the getter returns "".
+	// "BucketOwnerEnforced" disables ACLs, so an undo that replaces this value enables them.
 	turnsACLsOn := undo.current.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced"
 	switch {
 	case atNs != 0 && atNs < p.bucket.CreatedNs:

@@ -55,8 +55,10 @@ func (x *index) addUsableSpace(answer *ompb.StopAnswer, stopped []int) {
 			datanodes = append(datanodes, x.Servers[i].ID)
 		}
 	}
-	spaceMatters := len(datanodes) > 0 && len(answer.Reasons) == 0
-	if !spaceMatters || x.UsableWithout == nil {
+	isAlreadyRefused := len(answer.Reasons) > 0
+	spaceMatters := len(datanodes) > 0 && !isAlreadyRefused
+	canEstimateSpace := x.UsableWithout != nil
+	if !spaceMatters || !canEstimateSpace {
 		return
 	}
 	answer.UsableBytes = new(x.UsableWithout(datanodes...))

@@ -54,17 +54,12 @@ func (x *index) backupLostWith(stopped []int) (lost []int) {
 	return lost
 }
 
-// hasUnknownLocation reports whether om has yet to learn where a backup is stored. Only the gateway that serves the
-// backup can tell. The census lists a backup as a Server, whose condition is Good while a gateway serves it.
+// hasUnknownLocation reports whether om has yet to learn where a backup is stored. A gateway that serves the backup
+// tells om: it names the backup's folder, or none if the backup is in a bucket.
 func hasUnknownLocation(backup Server) bool {
-	switch {
-	case backup.Disks != nil:
-		return false // the gateway has named a folder
-	case backup.Condition == Good:
-		return false // the gateway has named no folder, so the backup is in a bucket
-	default:
-		return true
-	}
+	hasKnownFolder := backup.Disks != nil
+	isServedByGateway := backup.Condition == Good
+	return !hasKnownFolder && !isServedByGateway
 }
 
 func (x *index) where(matches func(Server) bool) (servers []int) {

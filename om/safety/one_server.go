@@ -42,9 +42,7 @@ type representedDisk struct {
 // treatOMAsStateless records that the loss of the store's only om causes an outage, but destroys nothing, because om's
 // tables can be rebuilt from the journal.
 func (c *Census) treatOMAsStateless() {
-	// c.Metadata is the group of servers that hold the metadata. At this point that is just om. The caller replaces it
-	// with the journal's disks afterwards.
-	onlyOM := c.Metadata
+	onlyOM := c.Metadata // the group of metadata servers
 	c.Services = append(c.Services, Service{Group: onlyOM, Outage: "This store has only one server."})
 
 	for i, server := range c.Servers {

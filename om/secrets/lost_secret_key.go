@@ -16,12 +16,13 @@ func keyNameOf(sealed []byte) string {
 	return hex.EncodeToString(sealed[1 : 1+keyNameBytes])
 }
 
-// MissingSecretKey detects that this om has the wrong secret key. If it can decrypt none of the stored secrets, the
-// result is the name of a key that they need, and otherwise "". Keys that are known to be lost are not reported.
+// MissingSecretKey detects that this om has the wrong secret key: there are stored secrets, but om has the key for none
+// of them. It then returns the name of a key that they need, other than those known to be lost. Otherwise it returns
+// "".
 func (s Sealer) MissingSecretKey(tx *table.Txn, lost []string) (missing string) {
 	for _, sealed := range state.Secrets(tx) {
 		switch name := keyNameOf(sealed); {
-		case s.keyFor(sealed) != nil:
+		case s.keyFor(sealed) != nil: // om has the key of at least one secret
 			return ""
 		case !slices.Contains(lost, name):
 			missing = name

@@ -12,12 +12,13 @@ import (
 // shownUnreadable is how many of the secrets that cannot be decrypted Reseal names.
 const shownUnreadable = 10
 
-// Reseal encrypts all secrets again with the first secret key, so that the further keys can be removed. It returns once
-// it has seen a state in which no secret needs one of those.
+// Reseal re-encrypts the stored secrets with the primary key, which is the first one configured, so that the operator
+// can remove the other keys. It returns once a whole pass finds nothing left to re-encrypt. Secrets that no key can
+// decrypt are reported in the response.
 func (s *Service) Reseal(ctx context.Context) (*ompb.Response, error) {
 	result := &ompb.ResealedSecrets{}
 	response := &ompb.Response{Result: &ompb.Response_ResealedSecrets{ResealedSecrets: result}}
-	if len(s.Sealer.further) == 0 {
+	if hasOnlyPrimaryKey := len(s.Sealer.further) == 0; hasOnlyPrimaryKey {
 		return response, nil
 	}
 	for { // repeat, because secrets can change during a round
@@ -46,7 +47,7 @@ func (s *Service) Reseal(ctx context.Context) (*ompb.Response, error) {
 // returns the replacements to store, and the names of the secrets that none of its keys can decrypt.
 func (s Sealer) reseal(all []state.SealedSecret) (resealed []*ompb.ReplaceSecrets_Replacement, unreadable []string) {
 	for _, secret := range all {
-		if usesFirstKey := s.hasSealed(secret.Sealed); usesFirstKey {
+		if s.usesFirstKey(secret.Sealed) {
 			continue
 		}
 		plain, err := s.Open(secret.Name, secret.Sealed)

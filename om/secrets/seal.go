@@ -54,15 +54,15 @@ func (s Sealer) FurtherKeyNames() (names [][]byte) {
 	return names
 }
 
-// hasSealed reports whether the first key has encrypted a secret.
-func (s Sealer) hasSealed(sealed []byte) bool {
+// usesFirstKey reports whether the first key has encrypted a secret.
+func (s Sealer) usesFirstKey(sealed []byte) bool {
 	return keyNameOf(sealed) == hex.EncodeToString(s.name)
 }
 
 // keyFor returns the key that has encrypted a secret, or nil.
 func (s Sealer) keyFor(sealed []byte) cipher.AEAD {
 	for _, key := range append([]Sealer{s}, s.further...) {
-		if key.hasSealed(sealed) {
+		if key.usesFirstKey(sealed) {
 			return key.aead
 		}
 	}

@@ -15,8 +15,11 @@ type AccessKey struct {
 	Version uint64 // of the user's document, 0 without one
 }
 
-// FindAccessKey returns the access key with this id. The id is the name of a user with a secret, or that of
-// an access key in a user's document. An inactive key is found only if alsoInactive is set.
+// FindAccessKey returns the access key with this id, or the zero value if there is none. There are two kinds of keys:
+//   - A user in table.Users has one secret, and the user's name serves as the key's id.
+//   - A user's IAM document lists keys with ids of their own. An inactive one is found only if alsoInactive is set.
+//
+// In both cases, Version is the version of the user's IAM document.
 func FindAccessKey(tx *table.Txn, id string, alsoInactive bool) AccessKey {
 	if u := table.Users.Get(tx, []byte(id)); u != nil {
 		version := table.IAM.Get(tx, []byte(userDocumentPrefix+id)).GetVersion()
@@ -32,7 +35,8 @@ func FindAccessKey(tx *table.Txn, id string, alsoInactive bool) AccessKey {
 	return AccessKey{User: strings.TrimPrefix(d.Name, userDocumentPrefix), Sealed: k.SealedSecret, Version: d.Version}
 }
 
-// Secrets returns the encrypted secrets of all access keys, by their ids.
+// Secrets yields the id and the encrypted secret of every access key. First come the users whose name serves as an
+// access key, then the keys that are listed in the IAM documents of users.
 func Secrets(tx *table.Txn) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		for name, u := range table.Users.Scan(tx, nil, nil) {

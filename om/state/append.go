@@ -83,6 +83,7 @@ func (c *call) newAppendedPart(object *ompb.KeyInfo, r *ompb.CommitKey) *ompb.Pa
 func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 	setsMetadata := len(r.Meta.GetMetadata()) > 0 || len(r.Meta.GetTags()) > 0
 	setsLock := r.Retention != nil || r.LegalHold
+	isFromOtherStore := r.ModifiedNs != 0 || r.VersionId != "" // such a copy brings its own date or id
 	switch size := k.GetSize(); {
 	case b.Versioning != "":
 		return ozerr.New(ozerr.NotSupported,
@@ -99,7 +100,7 @@ func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 	case setsMetadata, setsLock, r.Acl != nil:
 		return ozerr.New(ozerr.InvalidRequest,
 			"Cannot specify both a write offset value and user-defined object metadata for existing objects.")
-	case r.ModifiedNs != 0 || r.VersionId != "":
+	case isFromOtherStore:
 		return ozerr.New(ozerr.InvalidRequest, "an append cannot be a copy from another store")
 	case !sameDataKey(k.Encryption, r.Encryption):
 		return ozerr.New(ozerr.EncryptionRequired, "the key has been replaced by one with another encryption")
@@ -111,7 +112,7 @@ func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 // parts that the caller has to store. These are two for the first append to an object from a single PUT, whose original
 // content becomes part 1.
 func addPart(object *ompb.KeyInfo, part *ompb.Part) (newParts []*ompb.Part, err error) {
-	if object.Appends == nil {
+	if isFirstAppend := object.Appends == nil; isFirstAppend {
 		if newParts, err = prepareFirstAppend(object); err != nil {
 			return nil, err
 		}

@@ -92,20 +92,22 @@ func (e Excluded) OtherBlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64
 	}
 }
 
-// referenceFilter returns a function that reports whether a reference belongs to an excluded bucket.
+// referenceFilter returns a function that reports whether a reference to a block comes from an excluded bucket.
 func (e Excluded) referenceFilter(tx *table.Txn) func(reference) bool {
-	uploads := map[string]bool{}
+	// The reference of a part names only its upload, so first collect the uploads of the excluded buckets.
+	excludedUploads := map[string]bool{}
 	for bucket := range e {
 		for row := range table.Uploads.Scan(tx, table.U64(bucket), nil) {
 			_, id := splitUploadRow(row)
-			uploads[string(id)] = true
+			excludedUploads[string(id)] = true
 		}
 	}
 	return func(r reference) bool {
-		// After the byte with its kind, the reference of a part has the upload id, and any other has the bucket id.
-		if r[0] == partReferenceKind {
-			return uploads[string(r[1:1+table.UploadIDSize])]
+		if kind := r[0]; kind == partReferenceKind {
+			uploadID := r[1 : 1+table.UploadIDSize]
+			return excludedUploads[string(uploadID)]
 		}
-		return e[binary.BigEndian.Uint64(r[1:])] != nil
+		bucketID := binary.BigEndian.Uint64(r[1:])
+		return e[bucketID] != nil
 	}
 }

@@ -125,23 +125,24 @@ func (u BlockUse) before(other BlockUse) bool {
 // asContainerBlock returns the block as datanodes and backups need it. If the block's row is missing, the length and
 // the checksum come from an object that refers to the block, so that the block can still be repaired.
 func (u BlockUse) asContainerBlock(tx *table.Txn) *ompb.ContainerBlock {
-	b := &ompb.ContainerBlock{
+	block := &ompb.ContainerBlock{
 		Local: u.Local, Length: u.row.length, Crc32C: u.row.crc, HasCrc: u.hasRow, Freed: !u.InUse(),
 	}
 	if u.hasRow {
-		return b
+		return block
 	}
-	NewReferences(tx).Of(u.Container, u.Local, nil, func(r Reference) bool {
-		for _, piece := range r.Key.Blocks {
+	NewReferences(tx).Of(u.Container, u.Local, nil, func(ref Reference) bool {
+		for _, piece := range ref.Key.Blocks {
 			if idOf(piece) == (blockID{u.Container, u.Local}) {
-				b.Length = piece.BlockLength
-				b.Crc32C = piece.Crc32C
-				b.HasCrc = true
+				block.Length = piece.BlockLength
+				block.Crc32C = piece.Crc32C
+				block.HasCrc = true
 			}
 		}
-		return b.Length == 0 // the search goes on until an object has the block
+		keepSearching := block.Length == 0 // no object has supplied the length yet
+		return keepSearching
 	})
-	return b
+	return block
 }
 
 // isUsedOnlyBy reports whether every reference to a block satisfies the predicate isOwn. references is an iterator over

@@ -227,6 +227,7 @@ func (c *call) checkNewS3Name(bucket *ompb.BucketInfo, name string) error {
 	return nil
 }
 
+// deleteBucket deletes an empty bucket, along with its S3 name and its replication targets.
 func (c *call) deleteBucket(b *ompb.BucketInfo, _ *ompb.DeleteBucket) (*ompb.Response, error) {
 	if c.history(b).Snapshots > 0 {
 		return nil, ozerr.New(ozerr.BucketNotEmpty,
@@ -252,7 +253,7 @@ func (c *call) deleteBucket(b *ompb.BucketInfo, _ *ompb.DeleteBucket) (*ompb.Res
 		table.S3Names.Delete(c.tx, []byte(b.S3Name()))
 	}
 	c.removeTargets(b)
-	c.keepDeleted(b)
+	c.keepDeleted(b) // the history keeps the bucket's settings as long as it has past versions
 	table.Buckets.Delete(c.tx, table.BucketKey(b.Volume, b.Name))
 	c.countBuckets(v, -1)
 	return bucketResponse(b), nil
@@ -312,12 +313,13 @@ func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Buckets{Buckets: list}}, nil
 }
 
-// groupGrants returns the part of an ACL that can make a bucket public, or nil. Leaving out the grants to users keeps
-// a page of a thousand buckets short.
+// groupGrants returns an ACL's grants to groups, without duplicates, or nil if there are none. Only these grants can
+// make a bucket public. Leaving out the grants to users keeps a listing of a thousand buckets small.
 func groupGrants(acl *ompb.ACL) *ompb.ACL {
 	var grants []*ompb.Grant
 	for _, g := range acl.GetGrants() {
-		if g.Uri != "" && !slices.ContainsFunc(grants, func(have *ompb.Grant) bool { return proto.Equal(have, g) }) {
+		isToGroup := g.Uri != ""
+		if isToGroup && !slices.ContainsFunc(grants, func(have *ompb.Grant) bool { return proto.Equal(have, g) }) {
 			grants = append(grants, g)
 		}
 	}
@@ -333,7 +335,7 @@ const maxLookedUp = 1100
 // s3Buckets calls add for the S3 buckets in the requested range of names, in order, until add returns false because the
 // page is full. It is up to add to skip the buckets of other owners.
 func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
-	// Look up the buckets one by one. maxLookedUp is more than a page, so this is usually enough.
+	// Walk the index of S3 names, and look up each bucket. The page usually fills before maxLookedUp is reached.
 	lookedUp := 0
 	resumeAt := ""
 	for name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After))) {
@@ -357,17 +359,18 @@ func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 // s3BucketsOfOwner calls add for the S3 buckets that may belong to r.Owner, until add returns false. It goes in name
 // order, and begins at the name from. For speed, it searches the rows for the owner without decoding them.
 func (c *call) s3BucketsOfOwner(r *ompb.ListBuckets, from string, add func(*ompb.BucketInfo) bool) {
-	// The row of each of the owner's buckets contains the encoded field Owner. add sorts out false matches.
-	field, _ := proto.Marshal(&ompb.BucketInfo{Owner: r.Owner}) // after an error, all rows match
-	owned := map[string]bool{}
+	// The row of each of the owner's buckets contains the encoded field Owner. Other rows may contain the same bytes by
+	// chance, which does no harm, because add checks the owner again.
+	encodedOwner, _ := proto.Marshal(&ompb.BucketInfo{Owner: r.Owner}) // after an error, all rows match
+	mayBeOwned := map[string]bool{}
 	for key, row := range table.Buckets.Raw.Scan(c.tx, nil, nil) {
-		if bytes.Contains(row, field) {
-			owned[string(key)] = true
+		if bytes.Contains(row, encodedOwner) {
+			mayBeOwned[string(key)] = true
 		}
 	}
 	for s3Name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(from)) {
 		volume, name := ompb.ParseS3Target(string(s3Name), target)
-		if !owned[string(table.BucketKey(volume, name))] {
+		if !mayBeOwned[string(table.BucketKey(volume, name))] {
 			continue
 		}
 		if !add(c.bucketRow(volume, name)) {

@@ -59,11 +59,12 @@ func (c *call) createSnapshot(b *ompb.BucketInfo, r *ompb.CreateSnapshot) (*ompb
 	s.Index = index
 	// Clients browse the snapshot under ".snapshot/NAME/", so real objects in that folder would hide it. A scheduled
 	// snapshot is exempt, because the folders with such names are reserved for the schedule.
-	if err := c.checkFolderEmpty(b, s.Name); err != nil && s.Schedule == "" {
+	isManual := s.Schedule == ""
+	if err := c.checkFolderEmpty(b, s.Name); err != nil && isManual {
 		return nil, err
 	}
 	h := c.history(b)
-	if h.Snapshots >= maxSnapshots && s.Schedule == "" { // the schedule has its own limit
+	if h.Snapshots >= maxSnapshots && isManual { // the schedule has its own limit
 		return nil, ozerr.New(ozerr.QuotaExceeded, "bucket %s has %d snapshots, which is the limit",
 			b.Name, h.Snapshots)
 	}
@@ -176,7 +177,8 @@ func Snapshots(tx *table.Txn, bucket uint64) []*ompb.SnapshotInfo {
 	return all
 }
 
-// setSchedule sets how many hourly and daily snapshots are kept. With protect, it refuses to keep fewer.
+// setSchedule sets how many hourly and daily snapshots a bucket keeps. Two zeros remove the schedule. With protect,
+// CheckKeepsHistory may refuse lower limits, depending on the snapshots that exist.
 func (c *call) setSchedule(b *ompb.BucketInfo, s *ompb.SnapshotSchedule, protect bool) error {
 	newLimits := snapshotschedule.Counts{Hourly: s.GetHourly(), Daily: s.GetDaily()}
 	if err := snapshotschedule.CheckSize(newLimits); err != nil {

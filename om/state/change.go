@@ -80,7 +80,7 @@ func (c *call) prepareEdit(bucket *ompb.BucketInfo, why cause, edit *edit) error
 		return err
 	}
 	// Any other edit in a fork needs a row to work on, so make the lazy copy of the key now if it is still pending.
-	if err := c.inherit(bucket, key); err != nil {
+	if err := c.copyToForkIfPending(bucket, key); err != nil {
 		return err
 	}
 	if addsVersion := edit.new != nil && !edit.inPlace(); addsVersion {

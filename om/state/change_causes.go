@@ -28,7 +28,8 @@ var (
 	byRelease   = cause{releasesLocks: true} // not replicated, because a target would refuse the change
 )
 
-// cause returns the cause of the changes that the request asks for.
+// cause classifies the request by who is behind it. The cause decides, for example, whether the request's changes obey
+// quotas and are replicated.
 func (c *call) cause() cause {
 	switch restore := c.req.GetRestoreKeys(); {
 	case restore.GetByAdministrator():
@@ -37,7 +38,7 @@ func (c *call) cause() cause {
 		return byUndo
 	case c.req.GetDeleteKeys().GetLifecycle():
 		return byLifecycle
-	case c.req.Replica:
+	case c.req.Replica: // the change is copied from another store, by an import or by replication
 		return byCopy
 	}
 	return byClient

@@ -15,8 +15,7 @@ import (
 const MaxReplacements = 256
 
 // replaceDataKeys stores data keys that were wrapped again with another encryption key. Each replacement names the row
-// of an upload or of a version. If that row is gone, or no longer has the old wrapped key, replaceDataKey returns false
-// and the row is skipped.
+// of an upload or of a version. If that row is gone, or no longer has the old wrapped key, it is skipped.
 func (c *call) replaceDataKeys(r *ompb.ReplaceDataKeys) (*ompb.Response, error) {
 	if err := checkReplacements(r.Replacements); err != nil {
 		return nil, err
@@ -69,7 +68,8 @@ func checkReplacements(replacements []*ompb.ReplaceDataKeys_Replacement) error {
 	return nil
 }
 
-// replaceDataKey changes e if it still has the old data key, and reports whether it does. e may be nil.
+// replaceDataKey stores a newly wrapped data key in e, and reports whether it did. It does nothing if e is nil, or no
+// longer holds the wrapped key for which the replacement was made.
 func replaceDataKey(e *ompb.Encryption, key *ompb.ReplaceDataKeys_Replacement) bool {
 	if e == nil || !bytes.Equal(e.WrappedKey, key.OldWrapped) {
 		return false

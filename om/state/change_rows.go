@@ -137,8 +137,8 @@ func (c *call) moveToCurrentTable(bucket *ompb.BucketInfo, why cause, version *o
 	c.unindexVersionID(bucket, version) // only noncurrent versions are indexed by id
 	table.Versions.Move(c.tx, versionRow(bucket, version.Key, orderOf(version)), table.Keys, currentRow)
 
-	// Record in the row who has made the version current and when. The caller's copy is only partly decoded, so writing
-	// that back would lose fields. Brief reads every field of the row that Change rewrites.
+	// Record who has made the version current, and when. Read the row again for that: the parameter version is only
+	// partly decoded, so writing it back would lose fields.
 	stored := table.Keys.Brief(c.tx, currentRow)
 	if stored == nil { // a storage error, which fails the transaction
 		return
@@ -201,10 +201,9 @@ func (c *call) writeInPlace(bucket *ompb.BucketInfo, edit *edit) {
 func (c *call) writeAppend(bucket *ompb.BucketInfo, edit *edit) {
 	versionTable, row := rowOf(bucket, edit.old)
 
-	// The content changes, so two fields need new values. Generation is what conditional requests compare. Origin is
-	// the id by which an undo recognizes the content. It starts as the version's serial number, hence the sequence.
+	// Conditional requests detect changed content by its Generation, and undos by its Origin. Renew both.
 	edit.new.Generation = c.index
-	edit.new.Origin = c.nextIDs("version", 1)
+	edit.new.Origin = c.nextIDs("version", 1) // origins share a counter with the serial numbers of versions
 
 	c.addReference(referenceOf(bucket, edit.new), edit.appended.Blocks) // keeps the new blocks from being freed
 	versionTable.Extend(c.tx, c.index, row, edit.new, edit.appended)

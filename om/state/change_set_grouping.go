@@ -212,9 +212,8 @@ func (r removal) asChangeSet() *ompb.ChangeSet {
 
 	switch {
 	case r.Unlisted:
-		// The removed version is not one that users are shown as lost. Here that means a delete marker. Both counts
-		// stay 0, but the removal still extends the period of the larger change set, so that undoing that period
-		// restores the marker too.
+		// A delete marker was removed, so no object counts as lost. The set still has its period, so that an undo of
+		// the merged set restores the marker too.
 	case r.Overwritten:
 		set.Overwritten = 1
 	default:

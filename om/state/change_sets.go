@@ -118,7 +118,7 @@ func ChangeSets(list *ompb.ChangeSetList) []*ompb.ChangeSet {
 		endSeries(finished, series)
 	}
 
-	// forgetSmallChangeSets always spares the latest entries, which leaves the rest of the limit to the largest.
+	// Keep the latest few change sets, and the largest of the others.
 	forgetSmallChangeSets(finished, ompb.LatestChangeSets+ompb.LargestChangeSets)
 	return finished.ChangeSets
 }
@@ -132,7 +132,7 @@ func (r removal) losesObject(tx *table.Txn) bool {
 		return false
 	}
 	// Programs routinely delete their own temporary files, and create a file empty before they fill it.
-	return !r.cleansUp(tx) && !r.fillsNewFile(tx)
+	return !r.deletesOwnWorkFile(tx) && !r.fillsNewFile(tx)
 }
 
 // erasesMarker reports whether this removal is a client's deletion of a delete marker by its version id.
@@ -150,8 +150,8 @@ func (r removal) erasesMarker(tx *table.Txn) bool {
 	return mayBeMarker && table.Past.Head(tx, r.row()).GetDeleteMarker()
 }
 
-// cleansUp reports whether a removal is the deletion of a work file by the program that has written it.
-func (r removal) cleansUp(tx *table.Txn) bool {
+// deletesOwnWorkFile reports whether a removal is the deletion of a work file by the program that has written it.
+func (r removal) deletesOwnWorkFile(tx *table.Txn) bool {
 	deletesWorkFile := !r.Overwritten && undoplan.IsWorkFile(r.Key, r.Size)
 	return deletesWorkFile && undoplan.IsCleanup(r.Removal, table.Past.Head(tx, r.row()))
 }

@@ -86,7 +86,8 @@ func checkPartList(parts []*ompb.Part) error {
 	return nil
 }
 
-// listedParts returns the stored parts that are listed, in order. Both lists are sorted.
+// listedParts returns the stored parts that the client has listed to complete an upload. It fails if a listed part is
+// absent, has lost data, differs from the stored one, or is too small. Both lists must be sorted by part number.
 func (c *call) listedParts(stored []*ompb.PartInfo, listed []*ompb.Part) ([]*ompb.PartInfo, error) {
 	out := make([]*ompb.PartInfo, 0, len(listed))
 	for _, want := range listed {
@@ -101,8 +102,8 @@ func (c *call) listedParts(stored []*ompb.PartInfo, listed []*ompb.Part) ([]*omp
 			return nil, ozerr.New(ozerr.InvalidPart, "part %d has a different etag", want.Number)
 		}
 		for _, b := range p.Blocks {
-			missing := table.Missing.Get(c.tx, table.U64(b.Id.Container)).GetLocals()
-			if _, lost := slices.BinarySearch(missing, b.Id.Local); lost {
+			lostIDsInContainer := table.Missing.Get(c.tx, table.U64(b.Id.Container)).GetLocals()
+			if _, lost := slices.BinarySearch(lostIDsInContainer, b.Id.Local); lost {
 				return nil, ozerr.New(ozerr.InvalidPart, "part %d was lost, and must be uploaded again", want.Number)
 			}
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// BlocksOf returns the blocks of the container that are in use, or were deleted and still have a
-// row, in order of local ids, starting after the given one.
+// BlocksOf returns the container's blocks with ids greater than after, in ascending order. It merges the tables Blocks
+// and References, and includes deleted blocks whose rows have not been removed yet.
 func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBlock] {
 	return func(yield func(*ompb.ContainerBlock) bool) {
 		if after == math.MaxUint64 { // after+1 would overflow

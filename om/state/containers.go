@@ -30,6 +30,7 @@ func containerResponse(m *ompb.ContainerInfo) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Container{Container: m}}
 }
 
+// createContainer records a new, open container on the requested datanodes, under the next free id.
 func (c *call) createContainer(r *ompb.CreateContainer) (*ompb.Response, error) {
 	if err := errors.Join(checkReplication(r.Replication), checkScheme(r.Scheme)); err != nil {
 		return nil, err
@@ -123,8 +124,8 @@ func (c *call) setContainerReplicas(container *ompb.ContainerInfo,
 	return containerResponse(container), nil
 }
 
-// fenceContainers fences containers: from now on, no new key can use a block in them (see
-// checkBlocks). So all blocks without a reference are orphans.
+// fenceContainers makes om refuse any further commit of a block in the given containers (see checkBlocks), which must
+// be closed. A block in them that om does not list is then certain to be garbage.
 //
 // Invariant: a datanode removes a block that om does not list only if its container was fenced before the list was
 // read.
@@ -165,11 +166,10 @@ func (c *call) forgetContainers(r *ompb.ForgetContainers) (*ompb.Response, error
 	return nil, nil
 }
 
-// setBadBlocks replaces the list of damaged blocks in one datanode's replica or shard of a container. r.Locals has the
-// ids of these blocks within the container, and is empty if none is damaged any more.
+// setBadBlocks replaces the list of damaged blocks in one datanode's replica or shard of a container.
 func (c *call) setBadBlocks(r *ompb.SetBadBlocks) (*ompb.Response, error) {
 	row := append(table.U64(r.Container), r.Node...)
-	if len(r.Locals) == 0 {
+	if damagedBlockIDs := r.Locals; len(damagedBlockIDs) == 0 {
 		table.BadBlocks.Delete(c.tx, row)
 	} else {
 		table.BadBlocks.Put(c.tx, row, r)

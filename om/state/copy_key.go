@@ -65,7 +65,7 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 	if err != nil {
 		return response, err
 	}
-	if from.Versioning != "" {
+	if wasEverVersioned := from.Versioning != ""; wasEverVersioned {
 		response.GetKey().SourceVersionId = versionName(src)
 	}
 	return response, nil

@@ -44,6 +44,8 @@ func (c *call) registered(ids []string) (list []*commonpb.Node) {
 	return list
 }
 
+// setNodeState stores whether a datanode is in service, in maintenance or decommissioned. Only maintenance has an end
+// time.
 func (c *call) setNodeState(r *ompb.SetNodeState) (*ompb.Response, error) {
 	n := table.Nodes.Get(c.tx, []byte(r.Node))
 	if n == nil {
@@ -53,7 +55,7 @@ func (c *call) setNodeState(r *ompb.SetNodeState) (*ompb.Response, error) {
 	n.UntilNs = 0
 	switch n.State() {
 	case ompb.InService:
-		n.OpState = "" // as in a new row
+		n.OpState = "" // "in service" is stored as the empty default
 	case ompb.Decommissioning, ompb.Decommissioned: // these states have no deadline
 	case ompb.EnteringMaintenance, ompb.InMaintenance:
 		n.UntilNs = r.UntilNs

@@ -20,7 +20,9 @@ func (c *call) deleteKeys(bucket *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Re
 
 	out := &ompb.DeleteResults{}
 	for i, target := range r.Keys {
-		c.beginNextItem() // only the entry's first deletion may exceed the limit, not the whole batch
+		// The first item of a raft entry is exempt from the limit. Count each key as an item, or the whole batch
+		// could be exempt.
+		c.beginNextItem()
 		result := &ompb.DeleteResult{}
 		err := c.deleteKeyOrVersion(bucket, target, r.Lifecycle, result)
 		limitIsReached := errors.Is(err, ozerr.Unavailable)

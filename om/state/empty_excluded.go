@@ -25,8 +25,10 @@ type sweep struct {
 	from         []byte
 }
 
-// Emptying returns the plan to empty the excluded buckets, one table after the other. table.Keys comes after
-// table.Versions, because the removal of a delete marker moves the version below it into table.Keys.
+// Emptying returns the plan to empty the excluded buckets, one table after the other.
+//
+// The noncurrent versions (table.Versions) must go before the current ones (table.Keys). Removing a delete marker makes
+// the previous version current, which would put a row back into a table that was already emptied.
 func (e Excluded) Emptying() *Emptying {
 	var sweeps []sweep
 	for _, b := range e {
@@ -68,7 +70,9 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 // transaction may change only a limited number of block references, beyond which s.remove returns Unavailable.
 func (s *sweep) removeRows(c *call, rows [][]byte) error {
 	for i, row := range rows {
-		c.beginNextItem() // only the first row with blocks may exceed the limit, not the whole page
+		// The first request of a transaction is exempt from the limit. Count each row as a request of its own, or the
+		// whole page would be exempt.
+		c.beginNextItem()
 		if err := s.remove(c, s.bucket, row); err != nil {
 			s.from = row // to be tried again
 			transactionIsFull := errors.Is(err, ozerr.Unavailable)

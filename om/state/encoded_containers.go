@@ -14,10 +14,11 @@ import (
 func (c *call) setContainerShards(container *ompb.ContainerInfo, r *ompb.SetContainerShards) (*ompb.Response, error) {
 	// Shards are computed from the container's content, so encoding has to wait until that content is final.
 	mayStillGrow := stage(container.State) < stage(dnpb.ContainerState_QUASI_CLOSED)
-	if mayStillGrow && r.Encoding != nil {
+	becomesErasureCoded := r.Encoding != nil
+	if mayStillGrow && becomesErasureCoded {
 		return nil, ozerr.New(ozerr.InvalidRequest, "container %d may get further blocks", r.Container)
 	}
-	if !slices.Equal(r.Replaces, container.Nodes) {
+	if isRequestOutdated := !slices.Equal(r.Replaces, container.Nodes); isRequestOutdated {
 		return nil, ozerr.New(ozerr.InvalidRequest, "the nodes of container %d have changed", r.Container)
 	}
 	if err := c.checkNodes(r.Encoding, r.Nodes); err != nil {

@@ -18,13 +18,14 @@ const (
 	maxCipherContext  = 8 << 10
 )
 
-// storedSize returns the number of stored bytes for size plain bytes of one stream.
+// storedSize returns how many bytes a plaintext of the given size takes once it is encrypted. Each chunk, including a
+// partial last one, grows by e.Overhead. e is nil if the data are not encrypted.
 func storedSize(e *ompb.Encryption, size uint64) uint64 {
 	if e == nil {
 		return size
 	}
 	if size > maxCipherSize {
-		return math.MaxUint64 // more than any blocks have
+		return math.MaxUint64 // avoids an overflow below, and matches the size of no real blocks
 	}
 	chunk := uint64(e.Chunk)
 	chunks := size / chunk

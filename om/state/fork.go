@@ -11,7 +11,7 @@ import (
 )
 
 // A fork is a bucket into which the leader copies a pinned state of a source bucket, in key order. Keys that are not
-// copied yet are read from the source. A change to such a key copies the key first (see inherit).
+// copied yet are read from the source. A change to such a key copies the key first (see copyToForkIfPending).
 
 // maxForks is the number of forks that can be copied from a bucket at a time.
 const maxForks = 1000
@@ -133,11 +133,11 @@ func forked(bucket *ompb.BucketInfo, version *ompb.KeyInfo) *ompb.KeyInfo {
 	return version
 }
 
-// inherit makes sure that a forked bucket has its own copy of a key that is about to be changed. A fork gets its keys
-// from a background copy, which may not have reached this key yet.
+// copyToForkIfPending makes sure that a forked bucket has its own copy of a key that is about to be changed. A fork
+// gets its keys from a background copy, which may not have reached this key yet.
 //
 // The caller need not roll the copy back if its change fails: clients see the same object with or without the copy.
-func (c *call) inherit(bucket *ompb.BucketInfo, key string) error {
+func (c *call) copyToForkIfPending(bucket *ompb.BucketInfo, key string) error {
 	if !c.isOnlyInSource(bucket, key) {
 		return nil
 	}
@@ -203,12 +203,12 @@ func (c *call) copyPage(bucket *ompb.BucketInfo, limit int) (wasLastPage bool) {
 			return true
 		}
 
-		// A raft entry may change only MaxBlockUpdates block references. Its first item may exceed that limit, so the
-		// page must not count as one item.
+		// A raft entry may change only MaxBlockUpdates block references, unless they all belong to one item. Make each
+		// key an item of its own, so that the limit applies to the page.
 		c.beginNextItem()
 
 		// Skip a key that did not exist at the time of the fork, or that was copied early because a client changed it.
-		version := source.take(key)
+		version := source.takeVersionOf(key)
 		if version != nil && c.isOnlyInSource(bucket, key) {
 			if err := c.copyToFork(bucket, version); err != nil {
 				// The only possible error is that MaxBlockUpdates is reached. End the page early. CopiedTo has not
@@ -221,7 +221,7 @@ func (c *call) copyPage(bucket *ompb.BucketInfo, limit int) (wasLastPage bool) {
 	return false
 }
 
-// endFork makes a complete fork an ordinary bucket.
+// endFork turns the forked bucket b into an ordinary bucket, once all keys have been copied from its source.
 func (c *call) endFork(b *ompb.BucketInfo) {
 	f := b.Fork
 	// The fork has pinned the state of its source for the time of the copy. That state may expire now.

@@ -226,6 +226,7 @@ func inContainer[R interface{ GetContainer() uint64 }](
 		}
 		err := noContainer(r.GetContainer())
 		if IsRetired(c.tx, r.GetContainer()) {
+			// Let datanodes tell a container whose last block was deleted from one that om has no record of.
 			err.Detail = ozerr.Retired
 		}
 		return nil, err

@@ -43,7 +43,7 @@ func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
 	// Deletions come first, so that a renamed user's new document can take over the access keys of the old one.
 	head := c.raiseIAMVersion()
 	for _, document := range documents {
-		if len(document.Content) == 0 {
+		if isDeletion := len(document.Content) == 0; isDeletion {
 			c.deleteIAM(head, document.Name)
 			if user := userOfDocument(c.tx, document.Name); user != nil {
 				c.removeUser(user)
@@ -107,12 +107,13 @@ func (c *call) checkIAM(documents []*ompb.IAMDocument) error {
 	for _, d := range documents {
 		kind, name, ok := strings.Cut(d.GetName(), "/")
 		isOfUser := kind+"/" == userDocumentPrefix
-		mayHaveKeys := isOfUser && len(d.GetContent()) > 0
+		isDeletion := len(d.GetContent()) == 0
+		mayHaveKeys := isOfUser && !isDeletion
 		switch {
 		case !ok, kind == "", name == "", len(d.Name) > maxIAMName, !validText(d.Name):
 			return ozerr.New(ozerr.InvalidArgument, "%.40q is not the name of an IAM document", d.GetName())
 		case isOfUser && !validIAMName(name),
-			isOfUser && reserved(name):
+			isOfUser && looksLikeAccountOrCanonicalID(name):
 			return ozerr.New(ozerr.InvalidArgument, "%.40q is not a user name", name)
 		case len(d.Content) > maxIAMContent:
 			return ozerr.New(ozerr.InvalidArgument, "an IAM document of %d bytes, at most %d",

@@ -20,15 +20,15 @@ func (c *call) nextIDs(kind string, n uint64) uint64 {
 
 // NextID returns the lowest id of a kind that is not reserved yet.
 func NextID(tx *table.Txn, kind string) uint64 {
-	v, ok := table.IDs.Get(tx, []byte(kind))
+	stored, anyReserved := table.IDs.Get(tx, []byte(kind))
 	switch {
-	case !ok:
+	case !anyReserved:
 		return 1
-	case len(v) != 8:
+	case len(stored) != 8: // the row holds one uint64
 		tx.Corrupt("id row")
 		return 0
 	}
-	return binary.BigEndian.Uint64(v)
+	return binary.BigEndian.Uint64(stored)
 }
 
 // reservableIDKinds returns the kinds of ids that servers keep outside of the tables.

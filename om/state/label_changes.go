@@ -35,10 +35,8 @@ func (c *call) noteLabels(why cause, change *edit) {
 		c.addLabelChange(version, labelsOf(change.old), nil /* onBehalfOf */)
 		return
 	}
-	// AddedIndex is set when a version is stored. A version that already has one is being renamed or restored, and
-	// brings its records along.
-	if version.AddedIndex != 0 {
-		return
+	if wasStoredBefore := version.AddedIndex != 0; wasStoredBefore {
+		return // a renamed or restored version brings its records along
 	}
 
 	if hasLabels := version.Acl != nil || len(version.Meta.GetTags()) > 0; hasLabels {

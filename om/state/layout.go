@@ -45,9 +45,9 @@ func (c *call) load(versions table.KeyTable, row []byte, asOf uint64) *ompb.KeyI
 // measureLayout fills in the totals and the first block of version.Layout, the handle with which a client fetches a
 // large version's blocks and parts page by page. Data that was appended after the raft index asOf is left out.
 func (c *call) measureLayout(version *ompb.KeyInfo, asOf uint64) {
-	grewLater := version.Generation > asOf    // Generation is the raft index of the last write or append
-	isVisible := version.CurrentSince <= asOf // a version that became current later has no content at asOf
-	if grewLater && isVisible {
+	changedLater := version.Generation > asOf // Generation is the raft index of the last write or append
+	wasAlreadyCurrent := version.CurrentSince <= asOf
+	if wasAppendedTo := wasAlreadyCurrent && changedLater; wasAppendedTo {
 		c.truncateAndSumLayout(version, asOf)
 	} else {
 		c.sumLayout(version)

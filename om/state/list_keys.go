@@ -10,6 +10,7 @@ import (
 // listKeys lists keys in byte order and skips each common prefix with one seek, so the cost of a
 // page depends on the number of its entries only.
 func (c *call) listKeys(b *ompb.BucketInfo, r *ompb.ListKeys) (*ompb.Response, error) {
+	// The bucket's current rows are not enough to list the past, or a fork that is still being copied from its source.
 	if r.At != nil || b.Fork != nil {
 		return c.listKeysAt(b, r)
 	}

@@ -102,7 +102,7 @@ func (w *versionWalk) decode(rows table.KeyTable, it *table.Iter) *ompb.KeyInfo 
 // listVersions lists all versions and delete markers. In a bucket without versioning, each key
 // has a null version.
 func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Response, error) {
-	if b.Fork != nil {
+	if isForkBeingCopied := b.Fork != nil; isForkBeingCopied {
 		return c.listForkVersions(b, r)
 	}
 	w := c.walkVersions(b, r.Prefix)

@@ -89,9 +89,8 @@ func (c *call) recordInitialLocks(bucket *ompb.BucketInfo, version *ompb.KeyInfo
 		return
 	}
 
-	// The retention needed no change. Either copied records already account for it, or the version has no records and
-	// no retention. The latter is worth recording too, because the cause may be an attacker who has removed the
-	// bucket's default retention.
+	// A version that had no records gets here only if it has no retention. Record that too, because an attacker may
+	// have removed the bucket's default retention.
 	canBeLocked := bucket.ObjectLock != nil && !version.DeleteMarker
 	if canBeLocked && !hadRecords {
 		c.applyInitialRetention(bucket, version, author, nil /* retention */)

@@ -55,14 +55,14 @@ func AllBuckets(tx *table.Txn) map[uint64]*ompb.BucketInfo {
 // Of calls visit for each version, past (soft-deleted) version or part of an upload that refers to a block, until visit
 // returns false. The block is given by its container and its local id, where 0 stands for all blocks of the container.
 // To continue an earlier call, pass its last Reference.Row as after.
-func (r *References) Of(container, local uint64, after []byte, visit func(Reference) bool) {
+func (r *References) Of(container, localID uint64, after []byte, visit func(Reference) bool) {
 	prefix := table.U64(container)
-	if local != 0 {
-		prefix = table.BlockKey(container, local)
+	if wantsOneBlock := localID != 0; wantsOneBlock {
+		prefix = table.BlockKey(container, localID)
 	}
 	for row := range table.References.Scan(r.c.tx, prefix, after) {
 		if bytes.Equal(row, after) {
-			continue
+			continue // the earlier call has visited this row
 		}
 		found := r.resolveRow(bytes.Clone(row))
 		if found.Key == nil { // the version or part does not exist

@@ -196,7 +196,8 @@ func mayBeWriter(r *ompb.ListOpenings, actor string) bool {
 func mayHaveWritten(r *ompb.ListOpenings, version *ompb.KeyInfo, sinceIndex uint64) bool {
 	// Any append during the attack counts. Its author is stored in the version's parts, which the caller has not read.
 	lastWriteIndex := version.Generation
-	if version.Appends != nil && lastWriteIndex > sinceIndex {
+	wasAppendedTo := version.Appends != nil
+	if wasAppendedTo && lastWriteIndex > sinceIndex {
 		return true
 	}
 	// The attacker may have added the version to the bucket.
@@ -286,11 +287,11 @@ func replayLabelChange(ledger *blame.Ledger, change *ompb.LabelChange, suspects 
 	}
 	ledger.Note(before, after, isSuspectChange(change, suspects))
 
-	// One record can combine several changes, say the attacker's and then the owner's. The call above has blamed the
-	// whole record on the attacker, so report the owner's change separately. The value between the two changes is lost,
-	// but the ledger needs only the result of a trusted change, so after is passed twice.
+	// One record can combine an attacker's change and then the owner's. The call above blames both on the attacker, so
+	// add that a trusted user has chosen the final value.
 	if lastAuthorIsTrusted := !suspects.Include(lastAuthor(change)); lastAuthorIsTrusted {
-		ledger.Note(after, after, false /* bySuspect */)
+		unknownBefore := after // the ledger needs only the result of a trusted change
+		ledger.Note(unknownBefore, after, false /* bySuspect */)
 	}
 }
 

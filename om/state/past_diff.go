@@ -7,14 +7,14 @@ import "github.com/mini-ozone/mini-ozone/proto/ompb"
 const maxExamined = 20_000
 
 // diffKeys returns a page of the keys whose content differs between two states of a bucket.
-func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, error) {
+func (c *call) diffKeys(bucket *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, error) {
 	var walks [2]*keyWalk
 	for i, at := range []*ompb.At{r.From, r.To} {
-		index, err := c.resolve(b, at)
+		index, err := c.resolve(bucket, at)
 		if err != nil {
 			return nil, err
 		}
-		walks[i] = c.walkKeysAt(b, index, r.Prefix, headOnly)
+		walks[i] = c.walkKeysAt(bucket, index, r.Prefix, headOnly)
 		defer walks[i].close()
 		walks[i].seek(afterName(r.After))
 	}
@@ -31,13 +31,13 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 		if examined == maxExamined || len(diff.Changes) == limit {
 			break
 		}
-		from := fromWalk.take(key)
-		to := toWalk.take(key)
-		exists := from != nil || to != nil
-		if exists && !from.SameObject(to) {
+		from := fromWalk.takeVersionOf(key)
+		to := toWalk.takeVersionOf(key)
+		existsInEither := from != nil || to != nil
+		if existsInEither && !from.SameObject(to) {
 			diff.Changes = append(diff.Changes, &ompb.KeyChange{From: from, To: to})
 		}
-		diff.Next = key
+		diff.Next = key // the next page continues after the last key that was examined
 	}
 	return &ompb.Response{Result: &ompb.Response_Diff{Diff: diff}}, nil
 }

@@ -76,8 +76,7 @@ func (c *call) expirePage(history *ompb.BucketHistory, r *ompb.ExpireHistory, re
 // if the raft entry can take no more changes, so that the version has to wait for the next request.
 func (c *call) expireVersion(history *ompb.BucketHistory, r *ompb.ExpireHistory, candidate removal,
 	result *ompb.Dropped) (fitsRaftEntry bool) {
-	// The filters need the version itself only to test when it was written. Ordinary expiry does not ask for that,
-	// since it goes by the time of deletion, so the version is not read.
+	// Expiry filters only by facts about the deletion, so the version itself need not be read.
 	isInSnapshotOrFork := candidate.pinned(history)
 	if isInSnapshotOrFork || isExcludedByFilters(r, candidate, nil /* version */) {
 		result.Kept++
@@ -120,7 +119,7 @@ func (c *call) thinVersion(history *ompb.BucketHistory, r *ompb.ExpireHistory, d
 		return true
 	}
 
-	// Above all, the request's filters protect old data, written before the raft index r.WrittenFrom.
+	// The request spares some versions, such as the old ones that were written before the raft index r.WrittenFrom.
 	if isExcludedByFilters(r, deletion, version) {
 		totals.Kept++
 		// An old version stays, but it may end with new data that was appended to it.
@@ -133,8 +132,8 @@ func (c *call) thinVersion(history *ompb.BucketHistory, r *ompb.ExpireHistory, d
 	if !c.dropPastVersion(history, deletion.pastVersion, totals) {
 		return false
 	}
-	noteThinned(history, deletion, version.GetWrittenIndex()) // which points in time now lack a version
-	c.noteLossForUndo(history, deletion, version)             // which kinds of undo must warn about the loss
+	widenHistoryGap(history, deletion, version.GetWrittenIndex()) // which points in time now lack a version
+	c.noteLossForUndo(history, deletion, version)                 // which kinds of undo must warn about the loss
 	return true
 }
 
@@ -151,7 +150,8 @@ func isExcludedByFilters(r *ompb.ExpireHistory, deletion removal, version *ompb.
 		return true
 	}
 	lifetimeNs := deletion.TimeNs - version.GetWrittenNs()
-	if r.MaxLifeNs > 0 && lifetimeNs >= r.MaxLifeNs { // r asks only for short-lived versions
+	dropsOnlyShortLived := r.MaxLifeNs > 0
+	if dropsOnlyShortLived && lifetimeNs >= r.MaxLifeNs {
 		return true
 	}
 
@@ -202,7 +202,7 @@ func (c *call) dropAppends(history *ompb.BucketHistory, deletion removal, fromIn
 	result.FreedBytes = c.freed // the request's total so far; unlike Bytes, without blocks that are still shared
 
 	// Record the loss, so that a later undo can warn that its result is incomplete.
-	noteThinned(history, deletion, fromIndex)
+	widenHistoryGap(history, deletion, fromIndex)
 	noteLossOfOthersData(history, deletion) // any user may have appended the data, not only the one who deleted it
 }
 
@@ -239,12 +239,12 @@ func (c *call) deletePastRow(row []byte) {
 	c.freeLayout(layout)
 }
 
-// noteThinned records that a soft-deleted version was dropped early to free space ("thinned"). The bucket can no longer
-// be shown completely for the period from the raft index writtenIndex until the version's deletion.
+// widenHistoryGap records that a soft-deleted version was dropped early to free space. The bucket's history is then
+// incomplete for the lifetime of that version, from the raft index writtenIndex until its deletion.
 //
-// The history tracks all such losses as a single gap, the raft indexes [ThinnedFrom, ThinnedIndex). noteThinned widens
-// that gap to include the period.
-func noteThinned(history *ompb.BucketHistory, deletion removal, writtenIndex uint64) {
+// One gap, [ThinnedFrom, ThinnedIndex), covers all such losses. For example, losing a version that lived from index 30
+// to 40 widens the gap [10, 20) to [10, 40).
+func widenHistoryGap(history *ompb.BucketHistory, deletion removal, writtenIndex uint64) {
 	gapStart := history.ThinnedFrom
 	gapEnd := history.ThinnedIndex
 	historyStart := history.OldestIndex
@@ -259,11 +259,9 @@ func noteThinned(history *ompb.BucketHistory, deletion removal, writtenIndex uin
 	}
 }
 
-// noteLossForUndo is called when a soft-deleted version has been dropped to free space ("thinned"), so that its
-// deletion can no longer be undone.
-//
-// Not every undo would have needed the version. So the history has a Thinned field for each of three kinds of undo,
-// with the raft index of the latest deletion that this kind has lost. An undo that goes back further warns the user.
+// noteLossForUndo records that a deletion can no longer be undone, because its version was dropped from the history to
+// free space ("thinned"). Undos that reach back to the deletion then warn the user. Three kinds of undo need only some
+// versions, so each has its own record.
 func (c *call) noteLossForUndo(history *ompb.BucketHistory, deletion removal, version *ompb.KeyInfo) {
 	deletionIndex := deletion.removed.index
 

@@ -177,7 +177,7 @@ func (c *call) updatePastCopy(row []byte, version *ompb.KeyInfo, keepTags bool) 
 	}
 	pastCopy.Acl = version.Acl
 
-	// Record when the labels have changed, and who has changed them.
+	// Record when the labels (the ACL and the tags) have changed, and who has changed them.
 	pastCopy.RelabelledIndex = version.RelabelledIndex
 	c.addLabelChange(pastCopy, oldLabels, nil /* onBehalfOf */)
 
@@ -198,10 +198,9 @@ func (c *call) describeRemoval(bucket *ompb.BucketInfo, why cause, version, repl
 		Unlisted: version.DeleteMarker || !why.inChangeSets,
 	}
 
-	// SentTo is the number of replication targets that are told of the removal. If an undo later finds this number too
-	// low, it sends the removal again. A lifecycle expiration must never be sent, so it gets the full number too,
-	// although no target is told.
-	if why.replicates || why.expires {
+	// A later undo sends the removal to the replication targets, unless SentTo counts them all. Lifecycle expirations
+	// must never be replicated, so they are recorded as sent too.
+	if countsAsSent := why.replicates || why.expires; countsAsSent {
 		record.SentTo = c.targetsOfRemoval(bucket, version)
 	}
 	return record
@@ -216,8 +215,8 @@ func (c *call) offerToHistory(bucket *ompb.BucketInfo, why cause, version *ompb.
 	c.putHistory(bucket.Id, history)
 
 	// A user may be emptying the bucket in order to delete it. To bring the bucket back, om must know when that began.
-	// inChangeSets rules out deletions that are no loss to the user, such as those of an administrator's undo.
-	if isDeletion := !record.Overwritten; isDeletion && why.inChangeSets {
+	isLossToUser := why.inChangeSets // false for an administrator's undo, for example
+	if isDeletion := !record.Overwritten; isDeletion && isLossToUser {
 		c.noteEmptying(history)
 	}
 
@@ -245,8 +244,8 @@ func (c *call) isTooShortLivedToKeep(why cause, version *ompb.KeyInfo, record *o
 	if record.Overwritten && c.isRapidRewrite(why, version) {
 		return true // a key that one user rewrites constantly leaves only one version per second
 	}
-	// No reader has ever seen a version that a single raft entry adds and removes.
-	return version.AddedIndex >= c.index
+	addedByThisRaftEntry := version.AddedIndex >= c.index
+	return addedByThisRaftEntry // then no reader has ever seen the version
 }
 
 // isRapidRewrite reports whether the sender is overwriting a version that the sender wrote within the same second. The

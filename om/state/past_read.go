@@ -11,20 +11,20 @@ import (
 // The state of a bucket at a raft index consists of the versions that were current at that index. These
 // versions are now in table.Keys or table.Past.
 
-// objectAt returns the complete version that a key had at the point in time at. If at is nil, it returns the stored
-// version with the id, or the current one if id is "".
-func (c *call) objectAt(b *ompb.BucketInfo, key, id string, at *ompb.At) (*ompb.KeyInfo, error) {
+// objectAt returns a complete version of a key, selected either by a point in time or by a version id. With neither, it
+// returns the current version.
+func (c *call) objectAt(bucket *ompb.BucketInfo, key, versionID string, at *ompb.At) (*ompb.KeyInfo, error) {
 	if at == nil {
-		return c.existingObject(b, key, id)
+		return c.existingObject(bucket, key, versionID)
 	}
-	if id != "" {
+	if versionID != "" {
 		return nil, ozerr.New(ozerr.InvalidArgument, "a request for an earlier state cannot have a version id")
 	}
-	index, err := c.resolve(b, at)
+	index, err := c.resolve(bucket, at)
 	if err != nil {
 		return nil, err
 	}
-	if v := c.versionAt(b, key, index); v != nil {
+	if v := c.versionAt(bucket, key, index); v != nil {
 		return v, nil
 	}
 	return nil, noVersion(key, "")
@@ -96,7 +96,7 @@ const (
 )
 
 // keyWalk iterates over the keys of a bucket as of a raft index, by merging the current versions with the history. It
-// also visits keys that existed only before or after that index, for which take returns nil.
+// also visits keys that existed only before or after that index, for which takeVersionOf returns nil.
 type keyWalk struct {
 	c                    *call
 	bucket               *ompb.BucketInfo
@@ -178,9 +178,9 @@ func minNonEmpty(a, b string) string {
 	return min(a, b)
 }
 
-// take returns the version that key had at the raft index w.at, or nil if it had none, and advances the walk beyond
-// key. The caller must not skip keys: key must be w.key(), or sort before it.
-func (w *keyWalk) take(key string) *ompb.KeyInfo {
+// takeVersionOf returns the version that key had at the raft index w.at, or nil if it had none, and advances the walk
+// beyond key. The caller must not skip keys: key must be w.key(), or sort before it.
+func (w *keyWalk) takeVersionOf(key string) *ompb.KeyInfo {
 	// The version is either still current or in the history. Wherever it is found, both iterators must move on.
 	var version *ompb.KeyInfo
 	if w.keysValid && table.Keys.Name(w.keys) == key {
@@ -198,7 +198,7 @@ func (w *keyWalk) take(key string) *ompb.KeyInfo {
 	// If the bucket is a new fork of another bucket, its keys are still being copied from that source in the
 	// background. For a key that has not been copied yet, the fork shows the source's version.
 	if w.source != nil {
-		inSource := w.source.take(key)
+		inSource := w.source.takeVersionOf(key)
 		if inSource != nil && w.c.isOnlyInSource(w.bucket, key) {
 			return forked(w.bucket, inSource)
 		}
@@ -299,14 +299,14 @@ func (w *keyWalk) listPage(r *ompb.ListKeys) *ompb.KeyList {
 
 	w.seek(listingStart(r.After, r.Prefix, r.Delimiter))
 	for key := w.key(); key != "" && !list.Truncated; key = w.key() {
-		version := w.take(key)
+		version := w.takeVersionOf(key)
 		folder, isInFolder := commonPrefix(key, r.Prefix, r.Delimiter)
 		switch {
 		case version == nil: // the key did not exist at w.at
 			skipped++
-			// Never stop at a key that equals its folder, such as "dir/". listingStart takes that cursor to mean that
-			// the folder has been listed, and skips all of it. After "dir/x", it simply continues with the next key.
-			if skipped >= maxExamined && key != folder {
+			// If the page ended at the key "dir/", the next page would take all of that folder as listed, and skip it.
+			mayEndPageHere := key != folder
+			if skipped >= maxExamined && mayEndPageHere {
 				list.Truncated = true
 				list.Next = key
 			}

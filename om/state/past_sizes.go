@@ -38,8 +38,8 @@ func ProtectedBytes(tx *table.Txn, bucket uint64, history *ompb.BucketHistory, f
 			// carry the same flag, but their size is 0.
 			total += version.GetSize()
 		default:
-			// The last day must remain undoable, so count the size that the version had before that day's first
-			// removal. The size is 0 if the version was not in the bucket then.
+			// Undoing the last day needs the versions that were in the bucket just before firstRecent. For all other
+			// versions, this adds 0.
 			total += sizeJustBefore(tx, past, version, firstRecent)
 		}
 	}

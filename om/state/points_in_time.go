@@ -221,8 +221,7 @@ func HasPointInTimeBefore(tx *table.Txn, ns int64) bool {
 func pointsInTimeBefore(tx *table.Txn, ns int64, limit int) [][]byte {
 	rowOfSecond := func(second int64) []byte { return table.U64(uint64(max(second, 0))) } // row keys are unsigned
 
-	// Rows are deleted as they expire, oldest first, so start the scan at the last deleted row. OldestNs is the end of
-	// that row's second, hence the -1.
+	// Skip the rows that have expired already. If the last of them was that of second 41, OldestNs is at second 42.
 	lastExpiredSecond := seconds(table.ClusterHistory.Get(tx, nil).GetOldestNs()) - 1
 	rows := table.PointsInTime.Scan(tx, nil /* prefix */, rowOfSecond(lastExpiredSecond))
 	return rowsBefore(rows, rowOfSecond(seconds(ns)), limit)

@@ -22,7 +22,7 @@ func (c *call) checkQuota(bucket *ompb.BucketInfo, growth amount) error {
 		case exceedsQuota(usage.GetObjects(), growth.objects, maxObjects):
 			return ozerr.New(ozerr.QuotaExceeded, "%s %s has %d of at most %d objects",
 				scope.kind, scope.name, usage.Objects, maxObjects)
-		case exceedsMetadataLimit(usage.GetMetadataBytes(), growth.metadata, maxBytes):
+		case exceedsMetadataLimit(usage.GetMetadataBytes(), growth.metadata, maxBytes): // derived from the byte quota
 			return ozerr.New(ozerr.QuotaExceeded, "%s %s has %d bytes of metadata, and its quota of %d bytes allows "+
 				"no more: delete versions or uploads, or raise the quota",
 				scope.kind, scope.name, usage.MetadataBytes, maxBytes)

@@ -13,8 +13,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// renameKey changes the name of the current version and keeps its dates. In a bucket with
-// versioning, it creates a copy and a delete marker, so that no version is lost.
+// renameKey renames an object, and makes the request idempotent if it has a client token.
+//
+// The work is done by rename, which keeps the object's dates. In a bucket with versioning, it creates a copy and a
+// delete marker, so that no version is lost.
 func (c *call) renameKey(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, error) {
 	if r.Token == "" {
 		return c.rename(b, r)

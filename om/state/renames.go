@@ -101,7 +101,8 @@ type extent struct {
 	begin, end uint64
 }
 
-// extentsOf returns where the bytes of v are. It joins adjacent slices, into which a multipart copy cuts a block.
+// extentsOf returns the ranges of blocks that hold the bytes of version v. Adjacent ranges of one block are merged,
+// because a multipart copy may have split them: [0, 5) and [5, 8) become [0, 8).
 func extentsOf(v *ompb.KeyInfo) (all []extent) {
 	for _, b := range v.GetBlocks() {
 		next := extent{idOf(b), b.Offset, b.Offset + b.Length}

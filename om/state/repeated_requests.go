@@ -11,8 +11,8 @@ import (
 
 // session is the state of a client.
 type session struct {
-	low    uint64 // results below this sequence are removed, because the client has received them
-	lastNs int64  // time of the last request
+	forgottenBelow uint64 // results below this sequence are removed, because the client has received them
+	lastNs         int64  // time of the last request
 }
 
 const (
@@ -35,7 +35,7 @@ func (c *call) session(client string) (s session) {
 }
 
 func (c *call) putSession(client string, s session) {
-	v := binary.BigEndian.AppendUint64(nil, s.low)
+	v := binary.BigEndian.AppendUint64(nil, s.forgottenBelow)
 	table.Sessions.Put(c.tx, []byte(client), binary.BigEndian.AppendUint64(v, uint64(s.lastNs)))
 }
 
@@ -44,13 +44,13 @@ func (c *call) putSession(client string, s session) {
 func (c *call) responseWithoutExecuting() (*ompb.Response, bool) {
 	client := c.req.ClientId
 	seq := c.req.Sequence
-	if client == "" {
+	if client == "" { // without a client id, a repetition cannot be recognized
 		return nil, false
 	}
 	if len(client) > maxName {
 		return respond(nil, ozerr.New(ozerr.InvalidArgument, "client id of %d bytes", len(client))), true
 	}
-	if low := c.session(client).low; seq < low {
+	if low := c.session(client).forgottenBelow; seq < low {
 		return respond(nil, ozerr.New(ozerr.InvalidRequest,
 			"client %s has already acknowledged sequence %d (all below %d)", client, seq, low)), true
 	}
@@ -71,10 +71,9 @@ func (c *call) keepResponse(resp *ompb.Response) {
 	}
 	table.Results.Put(c.tx, table.ResultKey(client, seq), resp)
 	s := c.session(client)
-	s.lastNs = max(s.lastNs, c.now()) // keeps the session from being pruned as idle
-	// Delete from s.low, where the previous cleanup stopped, up to what the client has acknowledged. Stop short of the
-	// response just stored, even if the client claims to have it.
-	s.low = c.forgetResults(client, s.low, min(c.req.AckedBelow, seq))
+	s.lastNs = max(s.lastNs, c.now())           // keeps the session from being pruned as idle
+	receivedBelow := min(c.req.AckedBelow, seq) // whatever it claims, the client cannot have this response yet
+	s.forgottenBelow = c.forgetResults(client, s.forgottenBelow, receivedBelow)
 	c.putSession(client, s)
 }
 

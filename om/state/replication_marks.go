@@ -152,7 +152,7 @@ func unsentRemoval(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, vers
 		return nil
 	}
 	sendsVersionDeletions := rule.Deletes
-	sendsKeyDeletions := rule.DeleteMarkers // despite its name, this setting also applies without versioning
+	sendsKeyDeletions := rule.DeleteMarkers // whether they add a marker or, without versioning, remove the object
 	isVersioned := bucket.Versioning != ""
 
 	switch {
@@ -315,7 +315,8 @@ func (c *call) queueScanned(target *ompb.ReplicationTarget, version *ompb.KeyInf
 	}
 }
 
-// reliesOnScan reports whether a replication rule relies on the running scan of existing versions to queue a version.
+// reliesOnScan reports whether a version predates a replication rule, and the rule has asked for such versions to be
+// replicated too. A background scan of the bucket finds and queues them.
 func reliesOnScan(rule *ompb.ReplicationRule, version *ompb.KeyInfo) bool {
 	if !rule.Scanning { // all rules of a target share one scan, and this rule has not asked for it
 		return false

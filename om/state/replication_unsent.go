@@ -82,8 +82,8 @@ func (c *call) putUnsent(target *ompb.ReplicationTarget, entry *ompb.Unsent) {
 	c.countUnsent(target, entry, 1)
 }
 
-// takeUnsent removes the row at a position and returns it, or nil. Waiting and failed rows have different prefixes, so
-// both are tried.
+// takeUnsent removes an entry from the queue of a replication target, and returns it, or nil if there is none. The
+// entry may be waiting or have failed. The two kinds are stored under different prefixes, so both are tried.
 func (c *call) takeUnsent(t *ompb.ReplicationTarget, position []byte) *ompb.Unsent {
 	for _, failed := range []bool{false, true} {
 		name := append(unsentPrefix(t, failed), position...)
@@ -118,7 +118,8 @@ func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 
 	// Scan another page only while the queue is short, so that new changes do not have to wait behind the whole bucket.
 	untried := target.Waiting - target.Failed // Waiting includes the failed entries
-	if target.Scan != nil && untried < maxBacklogForScan {
+	isScanRunning := target.Scan != nil
+	if isScanRunning && untried < maxBacklogForScan {
 		c.queueExisting(target)
 	}
 	c.putTargets(r.BucketId, targets)

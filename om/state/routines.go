@@ -51,7 +51,7 @@ func (c *call) noteRoutine(r *ompb.NoteRoutine) (*ompb.Response, error) {
 func (c *call) retractRoutines(bucket *ompb.BucketInfo, restored []*ompb.KeyToRestore) {
 	history := c.history(bucket)
 	for _, routine := range history.Routines {
-		if routine.UndoneNs != 0 { // already retracted
+		if isRetracted := routine.UndoneNs != 0; isRetracted {
 			continue
 		}
 		removedDuringRoutine := func(key *ompb.KeyToRestore) bool {

@@ -60,10 +60,10 @@ func (c *call) newAuthor() *ompb.Author {
 	}
 }
 
-// unchangedDefault returns the default retention of b, provided that b had the same default at a raft index. Otherwise
-// it returns nil.
-func (c *call) unchangedDefault(bucket *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
-	if bucket.ObjectLock.GetMode() == "" {
+// defaultRetentionIfUnchanged returns the bucket's default retention if it is the same now as at the given raft index.
+// Otherwise it returns nil.
+func (c *call) defaultRetentionIfUnchanged(bucket *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
+	if hasDefault := bucket.ObjectLock.GetMode() != ""; !hasDefault {
 		return nil
 	}
 

@@ -103,17 +103,18 @@ func (c *call) putSnapshot(b *ompb.BucketInfo, s *ompb.SnapshotInfo, expires int
 
 // setExpiry sets when a snapshot expires, in Unix nanoseconds, and updates the bucket's count of expiring snapshots.
 // The time 0 means never.
-func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
-	h := c.history(b)
-	if s.ExpiresNs != 0 {
-		h.ExpiringSnapshots--
+func (c *call) setExpiry(bucket *ompb.BucketInfo, snapshot *ompb.SnapshotInfo, expiresNs int64) {
+	const never = 0
+	history := c.history(bucket)
+	if snapshot.ExpiresNs != never {
+		history.ExpiringSnapshots--
 	}
-	s.ExpiresNs = ns
-	if ns != 0 {
-		h.ExpiringSnapshots++
+	snapshot.ExpiresNs = expiresNs
+	if expiresNs != never {
+		history.ExpiringSnapshots++
 	} else {
-		// Deleting a snapshot only marks it and sets an expiry. Without the expiry, the deletion is cancelled.
-		s.DeletedBy = nil
+		// A deleted snapshot lingers until it expires, so clearing the expiry undeletes it.
+		snapshot.DeletedBy = nil
 	}
-	c.putHistory(b.Id, h)
+	c.putHistory(bucket.Id, history)
 }

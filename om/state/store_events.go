@@ -73,7 +73,8 @@ func (c *call) event(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) *ompb.Ev
 		UserAgent:     short(c.req.UserAgent),
 		Meta:          k.Meta,
 	}
-	if b.Versioning != "" && e.VersionId == "" {
+	wasEverVersioned := b.Versioning != "" // enabled or suspended
+	if wasEverVersioned && e.VersionId == "" {
 		e.VersionId = nullVersion
 	}
 	return e
@@ -144,7 +145,7 @@ func EventTargets(tx *table.Txn) []string {
 			break
 		}
 		out = append(out, target)
-		ok = it.Seek(table.After(table.EventsKey(target)))
+		ok = it.Seek(table.After(table.EventsKey(target))) // skip this target's other events
 	}
 	return out
 }

@@ -86,7 +86,8 @@ func (c *call) listDeletedBuckets(r *ompb.ListDeletedBuckets) (*ompb.Response, e
 	ownerCreatedNs := table.Users.Get(c.tx, []byte(r.Owner)).GetCreatedNs()
 	for _, h := range table.Histories.Scan(c.tx, nil, rowKeyAfter(table.U64(r.AfterId))) {
 		b := h.Deleted
-		if b == nil || h.DeletedNs < ownerCreatedNs {
+		stillExists := b == nil
+		if stillExists || h.DeletedNs < ownerCreatedNs {
 			continue
 		}
 		if !selectsDeleted(r, b) {
@@ -149,7 +150,7 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 // Every bucket has a name in its volume. If bucket.S3 is set, it also has a name in the global namespace of S3: either
 // the same name, or an alias.
 func (c *call) addBucketAgain(bucket *ompb.BucketInfo) error {
-	// Reuse the checks for a new bucket. Here, S3 claims the same name in S3, so an alias needs a check of its own.
+	// Reuse the checks for a new bucket. They know nothing of aliases, which isS3AliasTaken covers.
 	create := &ompb.CreateBucket{Volume: bucket.Volume, Bucket: bucket.Name, S3: usesOwnNameInS3(bucket)}
 	if err := c.checkCreateBucket(create); err != nil {
 		return err

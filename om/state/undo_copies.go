@@ -57,10 +57,9 @@ func (c *call) removeCopy(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) erro
 		return ozerr.New(ozerr.InvalidRequest, "an undo removes only versions that are copies from another store")
 	}
 
-	// The planner clears Noncurrent if the copy is a delete marker whose key must stay deleted. Removing that marker
-	// would reveal an older version, so replace it with a marker of our own. But if the key has got a newer version
-	// since the planning, nothing is revealed, and a new marker would hide that version.
-	keyMustStayDeleted := !step.Noncurrent
+	// If the copy is a delete marker on top of its key, removing it reveals an older version. To keep the key deleted,
+	// put a marker of our own there, unless that would hide a version that was written since the planning.
+	keyMustStayDeleted := !step.Noncurrent // in a step that deletes, Noncurrent means "leave no marker"
 	if keyMustStayDeleted && c.isNewest(bucket, version) {
 		return c.change(bucket, c.cause(),
 			edit{old: version, new: c.newMarker(step.Key), needsNewID: true, event: notification.RemovedMarker})

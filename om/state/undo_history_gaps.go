@@ -106,8 +106,8 @@ func hasEvictedUnsentDeletion(history *ompb.BucketHistory, afterIndex uint64) bo
 	return latestSuchDeletion > afterIndex
 }
 
-// lacksNewObjects reports whether the undo may miss objects that were both written and deleted during the time that it
-// undoes, because the history has evicted them to free space.
+// lacksNewObjects reports whether the undo may fail to restore short-lived objects: those that were both written and
+// deleted within the period being undone. That happens if the history has evicted them to free space.
 func (u *undoPage) lacksNewObjects() bool {
 	history := u.c.history(u.source)
 	if u.r.Exact || u.ToSnapshot { // the user wants one earlier state, in which such objects did not exist yet

@@ -255,15 +255,15 @@ func (w *undoKeyWalk) nextName() string {
 	return minNonEmpty(w.live.key(), table.Past.Name(w.past))
 }
 
-// take returns the planner's input for the next key, whose name the caller has got from nextName.
+// take returns what the undo planner needs to know about a key: the versions that were removed from it, and those that
+// the bucket still stores. name must be the result of nextName.
 //
-// A key can have millions of stored versions, so the result's Stored reads them lazily. The walk arrives at the
-// following key only once the caller has consumed that sequence.
+// A key can have millions of stored versions, so they are read lazily. The caller must read them all before it asks for
+// the next key.
 func (w *undoKeyWalk) take(name string) undoplan.Key {
 	// examined limits the work for one page. The key counts once, and so does each version that is read.
 	w.examined++
 
-	// w.live iterates over the versions that the bucket stores now, as opposed to those in its history.
 	storedVersions := func(yield func(*ompb.KeyInfo) bool) {
 		for w.live.key() == name {
 			if !yield(w.live.take()) {

@@ -128,7 +128,8 @@ func (c *call) restoreCurrent(bucket *ompb.BucketInfo, step *ompb.KeyToRestore, 
 	// Without versioning, a copy of the old content overwrites the current object. Backups and caches detect changes by
 	// date, so the copy needs a new date if the key has had any other content in the meantime.
 	content := truncateToRestorePoint(version, step)
-	needsNewDate := current != nil || c.hadOtherContent(bucket, step, content)
+	overwritesObject := current != nil
+	needsNewDate := overwritesObject || c.hadOtherContent(bucket, step, content)
 	restored := c.restoredCopy(bucket, content, needsNewDate)
 	return c.change(bucket, c.cause(), edit{old: current, new: restored, event: notification.CreatedCopy})
 }
@@ -138,7 +139,7 @@ func (c *call) undoCreation(bucket *ompb.BucketInfo, key string, current *ompb.K
 	if current == nil {
 		return noVersion(key, "" /* id */)
 	}
-	if bucket.Versioning == "" {
+	if neverVersioned := bucket.Versioning == ""; neverVersioned {
 		return c.change(bucket, c.cause(), edit{old: current, event: notification.RemovedDelete})
 	}
 	// Clients rely on a versioned bucket to keep what they have written. So only hide the object behind a delete
@@ -363,7 +364,7 @@ func (c *call) retentionOfRestored(bucket *ompb.BucketInfo, version *ompb.KeyInf
 
 	// An attacker may have set a default of many years, and the undo would then make all that it restores undeletable.
 	// So use the default only if it is the same as when the content was written.
-	trustedDefault := c.unchangedDefault(bucket, version.WrittenIndex)
+	trustedDefault := c.defaultRetentionIfUnchanged(bucket, version.WrittenIndex)
 	if trustedDefault == nil {
 		return nil
 	}
@@ -436,8 +437,8 @@ func (c *call) versionToRestore(bucket *ompb.BucketInfo, step *ompb.KeyToRestore
 
 // readVersionOfStep reads the version that an undo step refers to, with its blocks and parts, or returns nil.
 func (c *call) readVersionOfStep(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) *ompb.KeyInfo {
-	if step.RemovedIndex == 0 {
-		// The version was never removed, and is still current. For example, the step only undoes appends to it.
+	if isStillCurrent := step.RemovedIndex == 0; isStillCurrent {
+		// For example, the step only undoes appends to the version.
 		return table.Keys.Get(c.tx, table.ObjectKey(bucket.Id, step.Key))
 	}
 	past := pastVersion{

@@ -30,7 +30,8 @@ func noUpload(id string) error {
 	return ozerr.New(ozerr.NoSuchUpload, "upload %q does not exist", id)
 }
 
-// findUpload returns an upload. Its info is nil if it is completed or aborted, or has never existed.
+// findUpload looks up a multipart upload. It returns an error only if the id or the key is malformed. If the upload was
+// completed or aborted, or has never existed, the result has a nil info.
 func (c *call) findUpload(b *ompb.BucketInfo, key, id string) (*upload, error) {
 	raw, err := hex.DecodeString(id)
 	isLowerHex := err == nil && hex.EncodeToString(raw) == id
@@ -194,6 +195,8 @@ func (c *call) checkCommitPart(upload *upload, r *ompb.CommitPart) error {
 	return nil
 }
 
+// listParts returns a page of an upload's parts, starting after the part number r.After. The listing describes the
+// parts, but leaves out their blocks.
 func (c *call) listParts(u *upload, r *ompb.ListParts) (*ompb.Response, error) {
 	list := &ompb.PartList{Upload: u.full()}
 	limit := pageSize(r.Limit)

@@ -93,7 +93,7 @@ func (c *call) checkUserConflicts(r *ompb.SetUser, existing *ompb.UserInfo) erro
 	exists := existing != nil
 	hasSecret := len(existing.GetSealedSecret()) > 0
 	switch {
-	case reserved(r.Name): // policies would mistake the name for an id
+	case looksLikeAccountOrCanonicalID(r.Name): // policies would mistake the name for an id
 		return ozerr.New(ozerr.InvalidArgument,
 			"%s has the form of an account id or a canonical id, which new users cannot have as their name", r.Name)
 	case !exists && r.MustExist:
@@ -164,8 +164,8 @@ func validIAMName(name string) bool {
 	return isPossibleName(name) && validText(name)
 }
 
-// reserved reports whether policies would take a user name for an account id or a canonical id.
-func reserved(name string) bool {
+// looksLikeAccountOrCanonicalID reports whether policies would take a user name for an account id or a canonical id.
+func looksLikeAccountOrCanonicalID(name string) bool {
 	return identity.IsAccountID(name) || identity.IsCanonicalID(name)
 }
 

@@ -69,7 +69,8 @@ func (c *call) writeVersion(bucket *ompb.BucketInfo, w write) (*ompb.Response, e
 // is forwarded to the bucket's targets, whereas a version received from another store is not.
 func (c *call) causeOfWrite(w write) cause {
 	why := c.cause()
-	if why.isFromOtherStore() && w.original.modifiedNs == 0 {
+	hasOriginalDate := w.original.modifiedNs != 0
+	if why.isFromOtherStore() && !hasOriginalDate {
 		// Without its original date, the version is dated now and becomes the newest, just like a client's own write.
 		return byClient
 	}

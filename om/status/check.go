@@ -27,8 +27,9 @@ func failedCheck(f *Facts) *ompb.Problem {
 	}
 	found := problems.Found{Kind: problems.CheckFailed, Items: items}
 	found.Detail = "That was " + f.relative(time.Unix(0, last.FinishedNs)) + "."
+	foundErrors := len(last.Findings) > 0 && last.Findings[0].Severity == ompb.Finding_ERROR // the worst comes first
 	switch {
-	case len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR: // the worst finding comes first
+	case !foundErrors:
 		found.Kind = problems.CheckIncomplete
 		found.AdviceBefore = f.reconnectAdvice()
 	case last.DeletionsStopped:

@@ -12,24 +12,26 @@ func unconfirmedDate(f *Facts) *ompb.Problem {
 	if !f.DateUnconfirmed {
 		return nil
 	}
-	return problems.DateUnconfirmed.Of(f.Clock)
+	return problems.DateUnconfirmed.Of(f.LeaderClockProblem)
 }
 
 func clocks(f *Facts) *ompb.Problem {
 	return problems.ClocksDisagree.Of(append(f.wrongOMClocks(), f.wrongDatanodeClocks()...)...)
 }
 
-// wrongOMClocks describes each om whose clock is wrong. f.Clock is about the leader, and is listed only once.
+// wrongOMClocks describes each om whose clock is wrong, beginning with the leader.
 func (f *Facts) wrongOMClocks() (wrong []string) {
 	if f.DateUnconfirmed {
 		return nil // no other clock confirms the date, which unconfirmedDate reports as a problem of its own
 	}
-	if f.Clock != "" {
-		wrong = append(wrong, f.Clock)
+	if f.LeaderClockProblem != "" {
+		wrong = append(wrong, f.LeaderClockProblem)
 	}
 	for _, m := range f.OMs {
-		if m.Clock != "" && m.Clock != f.Clock {
-			wrong = append(wrong, m.ID+": "+m.Clock)
+		problem := m.Clock
+		isAlreadyListed := problem == f.LeaderClockProblem // f.OMs includes the leader
+		if problem != "" && !isAlreadyListed {
+			wrong = append(wrong, m.ID+": "+problem)
 		}
 	}
 	return wrong

@@ -75,7 +75,7 @@ func (f *Facts) lastHeartbeat(n fleet.Status) string {
 // deadDatanodes reports the datanodes that are down, each with the time of its last heartbeat.
 func deadDatanodes(f *Facts) *ompb.Problem {
 	down := f.found(problems.DatanodesDown)
-	down.AdviceBefore = f.composeAdvice() // how to restart them with Docker Compose; empty in other deployments
+	down.AdviceBefore = f.dockerComposeAdvice() // how to restart them with Docker Compose; empty in other deployments
 	for _, n := range f.Datanodes {
 		if f.isDown(n) {
 			down.Add(n.Node.GetHost(), nameOf(n)+", "+f.lastHeartbeat(n))

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	growthStep     = 10 * time.Second   // between the first samples
-	minObservation = time.Hour          // shorter periods are not representative
-	growthMax      = 7 * 24 * time.Hour // older samples are forgotten
-	growthWarmUp   = 10 * time.Minute   // after a start, some datanodes may not have reported yet
-	maxSamples     = 1024
+	initialSampleStep = 10 * time.Second   // between the first samples
+	minObservation    = time.Hour          // shorter periods are not representative
+	maxSampleAge      = 7 * 24 * time.Hour // older samples are forgotten
+	growthWarmUp      = 10 * time.Minute   // after a start, some datanodes may not have reported yet
+	maxSamples        = 1024
 )
 
 // Growth measures how fast the datanodes fill up. The zero value is ready.
@@ -28,27 +28,27 @@ type sample struct {
 	used uint64
 }
 
-// Add adds a measurement of the used bytes, unless the last one is more recent than g.step. It drops those older than
-// growthMax. When there are too many, it removes every second one and doubles g.step.
+// Add records a sample of the used bytes, at most once per g.step, and forgets expired samples. To bound the memory, it
+// halves the resolution whenever there are too many samples: it drops every second one, and doubles g.step.
 func (g *Growth) Add(now time.Time, used uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.step = max(g.step, growthStep)
+	g.step = max(g.step, initialSampleStep) // a new Growth has no step yet
 	if n := len(g.samples); n > 0 && now.Sub(g.samples[n-1].at) < g.step {
 		return
 	}
-	for len(g.samples) > 0 && now.Sub(g.samples[0].at) > growthMax {
+	for len(g.samples) > 0 && now.Sub(g.samples[0].at) > maxSampleAge {
 		g.samples = g.samples[1:]
 	}
 	g.samples = append(g.samples, sample{now, used})
 	if len(g.samples) > maxSamples {
-		g.samples = every(2, g.samples)
+		g.samples = everyNth(2, g.samples)
 		g.step *= 2
 	}
 }
 
-// every returns the last sample and every n-th one before it.
-func every(n int, all []sample) []sample {
+// everyNth returns the last sample and every n-th one before it.
+func everyNth(n int, all []sample) []sample {
 	kept := make([]sample, 0, len(all)/n+1)
 	for i := (len(all) - 1) % n; i < len(all); i += n {
 		kept = append(kept, all[i])
@@ -65,7 +65,7 @@ func (g *Growth) Samples(n int) []*ompb.SpaceSample {
 	}
 	var out []*ompb.SpaceSample
 	stride := (len(g.samples) + n - 1) / n // rounded up
-	for _, s := range every(stride, g.samples) {
+	for _, s := range everyNth(stride, g.samples) {
 		out = append(out, &ompb.SpaceSample{TimeNs: s.at.UnixNano(), UsedBytes: s.used})
 	}
 	return out

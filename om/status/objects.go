@@ -94,7 +94,7 @@ func massChanges(f *Facts) *ompb.Problem {
 func uploadProblem(facts *Facts) *ompb.Problem {
 	writable, full, fullDisks := facts.countWritableDatanodes() // two counts, and a list of disks for the message
 	detail := fmt.Sprintf("Each object should get %s, and %s can accept data.",
-		english.Plural(facts.Replicas, "copy", "copies"), plural(writable, facts.holder()))
+		english.Plural(facts.Replicas, "copy", "copies"), plural(writable, facts.diskOrNode()))
 
 	// While datanodes are down, an upload may make do with fewer copies, because the rest can be made later. That does
 	// not hold if datanodes are full: there would be no space for the missing copies.

@@ -40,7 +40,7 @@ func unreachableOMs(facts *Facts) *ompb.Problem {
 		case om.Foreign != "": // it belongs to another cluster, which foreignOMs reports
 		case !om.Joined:
 			down.Add(host, om.ID+" has not joined the others")
-		case om.Configured && !om.Reachable:
+		case om.Configured && !om.Reachable: // forgottenOMs reports those that are not in the settings
 			down.Add(host, name)
 		}
 	}

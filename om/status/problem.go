@@ -21,8 +21,8 @@ func (f *Facts) choose(forCluster, forDisks string) string {
 	return forCluster
 }
 
-// holder returns the operator's word for what holds one copy or shard.
-func (f *Facts) holder() string { return f.choose("datanode", "disk") }
+// diskOrNode returns the operator's word for what holds one copy or shard.
+func (f *Facts) diskOrNode() string { return f.choose("datanode", "disk") }
 
 // allDatanodesWork reports whether no datanode is down, failed or out of service.
 func (f *Facts) allDatanodesWork() bool { return len(f.working()) == len(f.Datanodes) }
@@ -33,11 +33,11 @@ func (f *Facts) reconnectAdvice() string {
 	if !slices.ContainsFunc(f.Datanodes, f.isOutOfReach) {
 		return ""
 	}
-	return f.choose(f.composeAdvice()+"Start the datanodes that are down.", "Mount the missing disks.")
+	return f.choose(f.dockerComposeAdvice()+"Start the datanodes that are down.", "Mount the missing disks.")
 }
 
-// composeAdvice returns the command for datanodes that Compose has removed, with a space at its end, or "".
-func (f *Facts) composeAdvice() string {
+// dockerComposeAdvice returns the command for datanodes that Compose has removed, with a space at its end, or "".
+func (f *Facts) dockerComposeAdvice() string {
 	if !f.IsComposeService {
 		return ""
 	}

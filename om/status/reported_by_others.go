@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	reportAge  = 15 * time.Minute // older reports are forgotten
-	maxSources = 1000
+	maxReportAge = 15 * time.Minute // older reports are forgotten
+	maxSources   = 1000
 )
 
 // Reports holds the problems that other servers have found. The zero value is ready.
@@ -25,12 +25,13 @@ type report struct {
 	problems []*ompb.Problem
 }
 
-// Set replaces the last report of a server.
+// Set replaces the problems that a server has reported, and drops the expired reports of all servers. A report without
+// problems just clears the previous one. At most maxSources servers are tracked, and further ones are ignored.
 func (r *Reports) Set(now time.Time, req *ompb.ReportProblems) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.bySource, func(source string, old report) bool {
-		return source == req.Source || now.Sub(old.at) >= reportAge
+		return source == req.Source || now.Sub(old.at) >= maxReportAge
 	})
 	if len(req.Problems) == 0 || len(r.bySource) >= maxSources {
 		return
@@ -46,7 +47,7 @@ func (r *Reports) Current(now time.Time) (all []*ompb.Problem) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, source := range slices.Sorted(maps.Keys(r.bySource)) {
-		if report := r.bySource[source]; now.Sub(report.at) < reportAge {
+		if report := r.bySource[source]; now.Sub(report.at) < maxReportAge {
 			all = append(all, report.problems...)
 		}
 	}

@@ -32,7 +32,7 @@ func differingRoots(f *Facts) *ompb.Problem {
 		}
 		inUse[credentials{g.RootName, g.RootPasswordNs}] = true
 		password := "the first password"
-		if g.RootPasswordNs != 0 {
+		if wasChanged := g.RootPasswordNs != 0; wasChanged {
 			password = "a password that was new " + f.relative(time.Unix(0, g.RootPasswordNs))
 		}
 		items = append(items, fmt.Sprintf("gateway %s: %s, with %s", g.Title(), g.RootName, password))

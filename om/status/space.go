@@ -97,7 +97,8 @@ func unresponsiveDisks(f *Facts) *ompb.Problem {
 	return f.disksOutOfUse(problems.DisksUnresponsive, func(reason string) bool { return reason != dnpb.NoInodes })
 }
 
-// disksOutOfUse describes the disks that have not failed, but take no data for a matching reason.
+// disksOutOfUse returns a problem of the given kind that lists the disks that take no data although they have not
+// failed. matches selects among them by the reason that the datanode reports. Without any such disk, the result is nil.
 func (f *Facts) disksOutOfUse(kind problems.Kind, matches func(reason string) bool) *ompb.Problem {
 	found := f.found(kind)
 	for _, n := range f.Datanodes {

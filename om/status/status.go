@@ -18,35 +18,35 @@ import (
 
 // Facts are what the leader knows of the cluster.
 type Facts struct {
-	Now            time.Time
-	OMs            []OM
-	Datanodes      []fleet.Status
-	Gateways       []*ompb.AnnounceGateway // those that run
-	LackingKeys    []string                // master keys that objects need, and that a gateway lacks
-	Foreign        []string                // datanodes of other clusters
-	Unadopted      []string                // datanodes that follow the metadata from before a recovery
-	NotServingErr  error                   // why the datanodes do not follow this metadata, and what to do
-	OutOfService   map[string]bool         // datanodes that an administrator took out of service
-	Leaving        map[string]bool         // those of them that will not return
-	Left           map[string]bool         // those of them whose decommissioning has finished
-	Silent         map[string]bool         // datanodes that have not answered just now
-	Usable         fleet.Usable            // for objects with the default redundancy
-	Refusal        error                   // why an upload would get no blocks now
-	Replicas       int                     // copies that new blocks get
-	LeastReplicas  int                     // copies that a write needs at least
-	MinFree        uint64                  // bytes that a datanode needs for new blocks
-	Containers     map[string]uint64       // by evaluation.Health
-	Safety         *ompb.Safety
-	Encoding       *ompb.EncodingReport
-	EnoughReported bool     // enough datanodes have reported to judge containers
-	Missing        []string // objects that cannot be read, the first ones
-	MoreMissing    bool
-	MissingPast    []string // the first past versions and parts of uploads that cannot be read
-	Stored         uint64   // bytes of all objects and unfinished uploads
-	Space          Space
-	Objects        uint64
-	LeaderDiskFull bool   // the leader's disk is full, so it refuses to store more
-	Clock          string // what is wrong with the leader's clock
+	Now                time.Time
+	OMs                []OM
+	Datanodes          []fleet.Status
+	Gateways           []*ompb.AnnounceGateway // those that run
+	LackingKeys        []string                // master keys that objects need, and that a gateway lacks
+	Foreign            []string                // datanodes of other clusters
+	Unadopted          []string                // datanodes that follow the metadata from before a recovery
+	NotServingErr      error                   // why the datanodes do not follow this metadata, and what to do
+	OutOfService       map[string]bool         // datanodes that an administrator took out of service
+	Leaving            map[string]bool         // those of them that will not return
+	Left               map[string]bool         // those of them whose decommissioning has finished
+	Silent             map[string]bool         // datanodes that have not answered just now
+	Usable             fleet.Usable            // for objects with the default redundancy
+	Refusal            error                   // why an upload would get no blocks now
+	Replicas           int                     // copies that new blocks get
+	LeastReplicas      int                     // copies that a write needs at least
+	MinFree            uint64                  // bytes that a datanode needs for new blocks
+	Containers         map[string]uint64       // by evaluation.Health
+	Safety             *ompb.Safety
+	Encoding           *ompb.EncodingReport
+	EnoughReported     bool     // enough datanodes have reported to judge containers
+	Missing            []string // objects that cannot be read, the first ones
+	MoreMissing        bool
+	MissingPast        []string // the first past versions and parts of uploads that cannot be read
+	Stored             uint64   // bytes of all objects and unfinished uploads
+	Space              Space
+	Objects            uint64
+	LeaderDiskFull     bool   // the leader's disk is full, so it refuses to store more
+	LeaderClockProblem string // what is wrong with the leader's clock
 	// the leader has started long after the last change, and no other clock confirms the date
 	DateUnconfirmed    bool
 	ClockOffsets       map[string]time.Duration // how far the wrong clocks of datanodes are ahead of the date

@@ -157,7 +157,7 @@ func TestAssess(t *testing.T) {
 		"om not added":                    {func(f *Facts) { f.OMs[2].Configured = false }, "1 metadata server not in the settings", "om3 is running", false},
 		"foreign datanode":                {func(f *Facts) { f.Foreign = []string{"dn9 (9): CID-2"} }, "1 datanode of another cluster", "dn9 (9): CID-2", false},
 		"wrong clock":                     {func(f *Facts) { f.OMs[1].Clock = "its clock is 2 h ahead" }, "Clocks disagree", "om2: its clock", false},
-		"unconfirmed date":                {func(f *Facts) { f.Clock, f.DateUnconfirmed = "40 days later", true }, "The date may be wrong", "40 days later", false},
+		"unconfirmed date":                {func(f *Facts) { f.LeaderClockProblem, f.DateUnconfirmed = "40 days later", true }, "The date may be wrong", "40 days later", false},
 		"datanode ahead":                  {func(f *Facts) { f.ClockOffsets = map[string]time.Duration{"2": 2 * time.Hour} }, "Clocks disagree", "dn2 (2) is 2h0m0s ahead of the metadata server", false},
 		"datanodes behind":                {func(f *Facts) { f.ClockOffsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "Clocks disagree", "dn1 (1) is 1m0s behind the metadata server", false},
 		"follower's disk full":            {func(f *Facts) { f.OMs[1].DiskTrouble = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
@@ -325,11 +325,11 @@ func TestReports(t *testing.T) {
 	if got := items(now); !slices.Equal(got, []string{"Certificates:x,y", "Other:"}) {
 		t.Errorf("%q", got)
 	}
-	if got := items(now.Add(reportAge)); !slices.Equal(got, []string{"Certificates:x,y"}) {
+	if got := items(now.Add(maxReportAge)); !slices.Equal(got, []string{"Certificates:x,y"}) {
 		t.Errorf("later: %q", got)
 	}
 	r.Set(now, &ompb.ReportProblems{Source: "b"})
-	if got := items(now.Add(reportAge)); got != nil {
+	if got := items(now.Add(maxReportAge)); got != nil {
 		t.Errorf("in the end: %q", got)
 	}
 }
@@ -370,19 +370,19 @@ func TestGrowthHistory(t *testing.T) {
 		t.Errorf("at first: %v", got)
 	}
 	for i := range 200_000 { // three weeks
-		g.Add(now.Add(time.Duration(i)*growthStep), uint64(i))
+		g.Add(now.Add(time.Duration(i)*initialSampleStep), uint64(i))
 		if n := len(g.samples); n > maxSamples {
 			t.Fatalf("%d samples", n)
 		}
 		if i == 3 || i == 5000 || i == 199_999 {
 			h := g.Samples(100)
 			covered := time.Duration(h[len(h)-1].TimeNs - h[0].TimeNs)
-			want := min(time.Duration(i)*growthStep, growthMax)
+			want := min(time.Duration(i)*initialSampleStep, maxSampleAge)
 			if len(h) > 100 {
 				t.Errorf("after %d: got %d samples, want at most 100", i, len(h))
 			}
-			if least := want * 98 / 100; covered < least || covered > growthMax {
-				t.Errorf("after %d: the samples cover %s, want %s to %s", i, covered, least, growthMax)
+			if least := want * 98 / 100; covered < least || covered > maxSampleAge {
+				t.Errorf("after %d: the samples cover %s, want %s to %s", i, covered, least, maxSampleAge)
 			}
 			if lag := uint64(i) - h[len(h)-1].UsedBytes; lag > 100 {
 				t.Errorf("after %d: the last sample is %d steps old, want at most 100", i, lag)

@@ -70,7 +70,8 @@ func (f *Facts) restoreWork() *ompb.Work {
 	return work
 }
 
-// subjects names datanodes by their hosts, and also by their folder if they have only one.
+// subjects maps the given datanode ids to names for the operator: "host:/path" for a datanode with a single disk,
+// otherwise just "host".
 func (f *Facts) subjects(ids []string) map[string]string {
 	names := map[string]string{}
 	for _, n := range f.Datanodes {
@@ -85,23 +86,24 @@ func (f *Facts) subjects(ids []string) map[string]string {
 	return names
 }
 
-// describeObstacle continues the words "waits for". It returns "" if the work goes on.
+// describeObstacle says what holds up a backlog, in words that complete "The work waits for ...". It returns "" if
+// nothing does.
 func (f *Facts) describeObstacle(b repair.Backlog) string {
 	switch b.Obstacle {
 	case repair.Stopped:
 		return `the command "ozone admin replicationmanager start"`
 	case repair.NotDeadYet:
 		soonest := slices.Min(slices.Collect(maps.Values(f.UntilRebuild)))
-		return fmt.Sprintf("the %s to return, or to count as dead in %s", f.holder(), ompb.RoughDuration(soonest))
+		return fmt.Sprintf("the %s to return, or to count as dead in %s", f.diskOrNode(), ompb.RoughDuration(soonest))
 	case repair.NoSpace:
 		if lacking := f.shortfalls(); len(lacking) > 0 {
 			return "free space: " + firstFew(lacking)
 		}
-		return "more working " + f.holder() + "s with free space"
+		return "more working " + f.diskOrNode() + "s with free space"
 	case repair.AbsentMachine:
 		return "the absent machine to return, or for a spare machine"
 	case repair.NoSpare:
-		return "a spare " + f.holder()
+		return "a spare " + f.diskOrNode()
 	case repair.FailedOrder:
 		return "the next attempt, after this failure: " + b.Failure
 	case repair.StillOpen:
@@ -111,7 +113,7 @@ func (f *Facts) describeObstacle(b repair.Backlog) string {
 	case repair.NeedsRepair:
 		return "a repair or a check of the same data"
 	case repair.NoSource:
-		return "a " + f.holder() + " with the missing data to return"
+		return "a " + f.diskOrNode() + " with the missing data to return"
 	}
 	return ""
 }

@@ -23,8 +23,8 @@ type Meter struct {
 
 // series has the readings of some work since it last waited.
 type series struct {
-	readings []reading // the oldest first; only that one may be older than rateWindow
-	advanced reading   // the first with the present amount
+	readings     []reading // the oldest first; only that one may be older than rateWindow
+	lastProgress reading   // the first with the present amount
 }
 
 type reading struct {
@@ -44,16 +44,13 @@ func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 		}
 		latest := reading{now, w.Done}
 		s := m.series[w.Key()]
-		// Begin a new series of readings if the work is new, or if its counter has gone down because it has started
-		// over.
-		if isNew := s == nil || w.Done < s.advanced.done; isNew {
-			s = &series{readings: []reading{latest}, advanced: latest}
+		if isNewOrRestarted := s == nil || w.Done < s.lastProgress.done; isNewOrRestarted {
+			s = &series{readings: []reading{latest}, lastProgress: latest}
 		}
 		s.add(latest)
 		active[w.Key()] = s
-		// s.advanced is the reading at which the work last made progress.
 		first := s.readings[0]
-		if idle := now.Sub(s.advanced.at); idle >= rateWindow {
+		if idle := now.Sub(s.lastProgress.at); idle >= rateWindow {
 			w.StalledNs = int64(idle)
 		} else if span := now.Sub(first.at); span >= readingEvery {
 			w.Rate = float64(w.Done-first.done) / span.Seconds()
@@ -62,10 +59,11 @@ func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 	m.series = active
 }
 
-// add records a reading, at most one in readingEvery, and drops those that are not needed to cover rateWindow.
+// add records a reading of the progress. The series keeps readings that are at least readingEvery apart, and only as
+// many as it takes to reach back over rateWindow.
 func (s *series) add(r reading) {
-	if r.done > s.advanced.done {
-		s.advanced = r // the latest reading that shows progress
+	if r.done > s.lastProgress.done {
+		s.lastProgress = r // the latest reading that shows progress
 	}
 	if r.at.Sub(s.readings[len(s.readings)-1].at) >= readingEvery {
 		s.readings = append(s.readings, r)

@@ -130,10 +130,10 @@ func (db *DB) Failed() bool {
 	return db.failed != nil
 }
 
-// syncLogs fsyncs badger's memtable logs, its value log and its manifest, and the directory for
-// their names. All other rows are in tables, which badger syncs itself before it deletes a log
-// (CreateTable msyncs, and the manifest is synced after each change). A log that disappears
-// meanwhile was flushed to such a table.
+// syncLogs makes badger's data durable by fsyncing its log files, its manifest and its directory.
+//
+// badger syncs its SST files itself. It deletes a log only after flushing it to such a file, so a log that disappears
+// during the call is not an error.
 func syncLogs(dir string, sync func(string) error) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

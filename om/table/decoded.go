@@ -30,8 +30,7 @@ type decodedRow struct {
 // Get returns a row, or nil if it does not exist. In an Update transaction, every call returns the
 // same message. Change it only if Put follows.
 func (d Decoded[M, P]) Get(t *Txn, key []byte) P {
-	// A view has no cache of decoded rows.
-	if t.decoded == nil {
+	if hasCache := t.decoded != nil; !hasCache { // a read-only transaction
 		return d.rows.Get(t, key)
 	}
 	row, ok := t.decoded[decodedName{d.rows.prefix, string(key)}]

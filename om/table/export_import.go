@@ -214,9 +214,11 @@ func (s *exportReader) ReadByte() (byte, error) {
 	return b, unexpected(err)
 }
 
-// take reads n bytes. n comes from the stream and may be wrong, so take checks it first.
+// take reads the next n bytes, and adds them to the running checksum. n may come from a damaged export, so it is
+// checked before that much memory is allocated.
 func (s *exportReader) take(n uint64) ([]byte, error) {
-	if n > MaxValue+1<<16 {
+	const maxPlausibleLength = MaxValue + 64<<10
+	if n > maxPlausibleLength {
 		return nil, fmt.Errorf("%w: export with a frame of %d bytes", ErrCorrupt, n)
 	}
 	b := make([]byte, n)
@@ -269,7 +271,8 @@ func (s *exportReader) eachRow(visit func(key, value []byte) error) (count uint6
 	}
 }
 
-// readRow returns the next row, nil after the last.
+// readRow returns the next row of an export, or a nil key after the last row. A row consists of the length of its key,
+// the length of its value, the key and the value. A key length of 0 marks the end.
 func (s *exportReader) readRow() (key, value []byte, err error) {
 	keyLength, err := binary.ReadUvarint(s)
 	if err != nil || keyLength == 0 {

@@ -67,7 +67,8 @@ func (db *DB) onBadgerFailure(err error) {
 	_ = db.fail(fmt.Errorf("%w: %w", ErrCorrupt, err)) // the result only repeats the recorded failure
 }
 
-// fail makes all transactions fail, and the next Open verify everything. It returns the first failure.
+// fail puts the database into a failed state, in which all transactions fail. It also leaves a marker file that makes
+// the next Open verify all data. Only the first failure is recorded, and every call returns that one.
 func (db *DB) fail(err error) error {
 	f := &db.failure
 	f.mu.Lock()
@@ -75,8 +76,7 @@ func (db *DB) fail(err error) error {
 	if first := db.Err(); first != nil {
 		return first
 	}
-	// The file that tells Open to verify is written first, because a transaction that sees the failure ends the
-	// process.
+	// Write the marker before publishing the failure, because a transaction that sees the failure ends the process.
 	if !db.readOnly {
 		err = errors.Join(err, atomicfile.ReplaceFile(filepath.Join(db.dir, suspectName), nil, atomicfile.Sync))
 	}

@@ -32,7 +32,7 @@ func FuzzKeyRow(f *testing.F) {
 		if err == nil && len(h)+len(rest) > len(v) {
 			t.Errorf("split returns %d bytes of a row of %d", len(h)+len(rest), len(v))
 		}
-		_ = head(v, &ompb.KeyInfo{}) // may return an error, but must not panic
+		_ = decodeHeadInto(v, &ompb.KeyInfo{}) // may return an error, but must not panic
 	})
 }
 

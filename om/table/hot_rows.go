@@ -41,11 +41,12 @@ func (r Rows[M, P]) ChangedSince(t *Txn, index uint64) (keys []string, known boo
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for _, w := range h.recent {
-		if w.index > index && w.key[0] == r.prefix {
+		if w.index > index && w.key[0] == r.prefix { // the first byte of a key names its table
 			keys = append(keys, w.key[1:])
 		}
 	}
-	return keys, index >= h.recentAfter && strings.IndexByte(watchedTables, r.prefix) >= 0
+	logReachesBack := index >= h.recentAfter // older writes have been dropped from h.recent
+	return keys, logReachesBack && strings.IndexByte(watchedTables, r.prefix) >= 0
 }
 
 // hotRow is the content of a row since an index.

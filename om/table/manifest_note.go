@@ -23,9 +23,9 @@ import (
 // The note consists of magic (8 bytes), length u64, CRC32C u32 of that many bytes of the MANIFEST,
 // the head of its first change (length and checksum, 8 bytes), and CRC32C u32 of all the above.
 const (
-	noteName  = "MANIFEST.NOTE"
-	noteMagic = "OZMNOTE\x01"
-	noteSize  = 8 + 8 + 4 + 8 + 4
+	manifestChecksumFile = "MANIFEST.NOTE"
+	noteMagic            = "OZMNOTE\x01"
+	noteSize             = 8 + 8 + 4 + 8 + 4
 
 	manifestName       = "MANIFEST"
 	manifestHeaderSize = 8 // magic and version, before the first change
@@ -70,7 +70,7 @@ func endOfCompleteChanges(manifest []byte) int {
 // would accept a truncated file. So a checkpoint records the MANIFEST's length and checksum in a separate file, the
 // note. If there is no note, nothing is checked.
 func checkManifest(dir string) error {
-	note, err := uncached.ReadFile(filepath.Join(dir, noteName))
+	note, err := uncached.ReadFile(filepath.Join(dir, manifestChecksumFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (db *DB) repairManifest() error {
 // on two cheap checks for lost data: the MANIFEST must match the note, and the last commit must be present. Without a
 // note, Open has to verify all rows.
 func (db *DB) syncFiles() error {
-	notePath := filepath.Join(db.dir, noteName)
+	notePath := filepath.Join(db.dir, manifestChecksumFile)
 
 	// badger has several logs while it flushes a memtable. The last commit is in the newest log, so the cheap checks
 	// would miss the loss of an older log. Remove the note to force the full check.

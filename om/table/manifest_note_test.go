@@ -43,13 +43,13 @@ func TestCutManifest(t *testing.T) {
 			t.Errorf("cut at %d: %v", n, err)
 		}
 	}
-	note, err := os.ReadFile(filepath.Join(dir, noteName))
+	note, err := os.ReadFile(filepath.Join(dir, manifestChecksumFile))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range note {
 		note[i] ^= 4
-		if err := os.WriteFile(filepath.Join(dir, noteName), note, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, manifestChecksumFile), note, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if err := check(b); !errors.Is(err, ErrCorrupt) {
@@ -169,7 +169,7 @@ func TestLostFlushBelowACheckpoint(t *testing.T) {
 		os.WriteFile(filepath.Join(crashed, manifestName), earlier, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(crashed, noteName)); err == nil {
+	if _, err := os.Stat(filepath.Join(crashed, manifestChecksumFile)); err == nil {
 		t.Error("a note vouches for a checkpoint during a flush")
 	}
 	if _, err := Open(crashed, Options{VerifyLaterAbove: 1}); !errors.Is(err, ErrCorrupt) {

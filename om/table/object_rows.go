@@ -38,9 +38,15 @@ func (b bodyRef) key(chunk uint64) []byte {
 	return binary.BigEndian.AppendUint32(PositionKey(b.index, b.ordinal), uint32(chunk))
 }
 
-// splitKeyRow takes the value of a key row apart. The value consists of the length of the head; the head, with the
-// encoded fields that listings need; the number of body rows; their raft index and ordinal, if there are any; and the
-// other encoded fields. Body rows hold long lists of blocks and parts.
+// splitKeyRow takes the value of an object's row apart. Long lists of blocks and parts are stored in separate "body
+// rows", to which b refers. The layout is:
+//
+//	uvarint  length of head
+//	head     the encoded fields that listings need
+//	uvarint  number of body rows
+//	uint64   raft index of the body rows, if there are any
+//	uint32   ordinal of the body rows, if there are any
+//	rest     the other encoded fields
 func splitKeyRow(v []byte) (head []byte, b bodyRef, rest []byte, err error) {
 	headSize, width := binary.Uvarint(v)
 	if width <= 0 || uint64(len(v)-width) < headSize {
@@ -68,12 +74,13 @@ func splitKeyRow(v []byte) (head []byte, b bodyRef, rest []byte, err error) {
 // Has reports whether the row exists.
 func (k KeyTable) Has(t *Txn, row []byte) bool { return k.rows.Has(t, row) }
 
-// Head returns the fields of a listing (without blocks, parts and metadata), or nil.
+// Head reads only those fields of an object version that a listing needs, so no blocks, parts or metadata. It returns
+// nil if the row does not exist.
 func (k KeyTable) Head(t *Txn, row []byte) *ompb.KeyInfo {
 	var info *ompb.KeyInfo
 	decode := func(v []byte) error {
 		info = &ompb.KeyInfo{}
-		return head(v, info)
+		return decodeHeadInto(v, info)
 	}
 	if !t.get(k.rows.key(row), decode) {
 		return nil
@@ -82,7 +89,7 @@ func (k KeyTable) Head(t *Txn, row []byte) *ompb.KeyInfo {
 	return info
 }
 
-func head(v []byte, info *ompb.KeyInfo) error {
+func decodeHeadInto(v []byte, info *ompb.KeyInfo) error {
 	h, _, _, err := splitKeyRow(v)
 	if err != nil {
 		return err
@@ -233,11 +240,13 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, body bodyRef) {
 	t.put(k.rows.key(row), encoded)
 }
 
-// splitFields sets head to the fields that listings decode, and rest to all others that are stored. So a new field is
-// stored by default.
+// splitFields divides info into the two messages in which it is stored, without modifying info. head gets the fields
+// that listings decode, and rest gets the others.
+//
+// rest starts as a full copy, from which take moves fields to head. So a field that is added to KeyInfo lands in rest.
 func splitFields(info, head, rest *ompb.KeyInfo) {
 	shallowCopy(rest, info)
-	// These two follow from the row key and the table.
+	// Key and Latest are not stored, because they follow from the row key and the table.
 	rest.Key = ""
 	rest.Latest = false
 	*head = ompb.KeyInfo{
@@ -404,7 +413,7 @@ func (k KeyTable) DecodeMeta(it *Iter) *ompb.KeyInfo {
 // DecodeHead decodes the fields of a listing from the current row of an Iter.
 func (k KeyTable) DecodeHead(it *Iter) *ompb.KeyInfo {
 	info := &ompb.KeyInfo{}
-	it.Value(func(v []byte) error { return head(v, info) })
+	it.Value(func(v []byte) error { return decodeHeadInto(v, info) })
 	info.Key = k.Name(it)
 	return info
 }

@@ -44,9 +44,7 @@ const maxRecentResults = 10_000
 // sumAfterWrites returns the Sum (the count and the checksum) of all rows after the transaction has committed. For each
 // written row, it subtracts the Sum of the old value, and adds the Sum of the new value.
 //
-// It also updates the cache db.resultSums, which the caller must clear if it abandons the commit. Most old values are
-// in memory, because the request has read them. But rows of the table Results are soon deleted without being read, and
-// caching their Sums saves that read.
+// It also updates the cache db.resultSums, which the caller must clear if it abandons the commit.
 func (t *Txn) sumAfterWrites() Sum {
 	before := *t // a copy without the writes, which therefore reads the old values
 	before.writes = nil
@@ -66,6 +64,7 @@ func (t *Txn) sumAfterWrites() Sum {
 		newSum := sumOf(key, stored[1:]) // a Sum never covers the leading format byte
 		total = total.plus(newSum)
 		if name[0] == Results.prefix {
+			// A row of Results is soon deleted, without being read first. Caching its Sum saves a read then.
 			t.db.resultSums[name] = newSum
 		}
 	}

@@ -30,8 +30,8 @@ func (r Rows[M, P]) Get(t *Txn, key []byte) P {
 	return m
 }
 
-// Shared is Get for callers that do not change the row. A row of hotTables is decoded only once, and all
-// transactions get the same message.
+// Shared is like Get, but the caller must not modify the result. For cached tables (hotTables), the row is decoded only
+// once, and all transactions share the same message.
 func (r Rows[M, P]) Shared(t *Txn, key []byte) P {
 	name := r.key(key)
 	// A row that this transaction has written is not committed yet, so it bypasses the shared cache.

@@ -176,7 +176,7 @@ func (t *Txn) prepareCommit() (Sum, error) {
 	if err := t.lastWrite.wait(); err != nil {
 		t.Fail(err)
 	}
-	// Each of the steps above records its failure in t.err.
+	// t.err also holds any failure of the encoding or of the checksum.
 	if t.err != nil {
 		// sumAfterWrites has cached checksums of new rows for later commits. Those rows will now never exist.
 		clear(t.db.resultSums)
@@ -218,7 +218,8 @@ func (t *Txn) get(key []byte, use func(value []byte) error) bool {
 	}
 	// An Update transaction also has a cache of its own. The block lists in bodyRows are large and read only once, so
 	// they are not worth caching.
-	if t.reads != nil && table != bodyRows.prefix {
+	hasOwnCache := t.reads != nil
+	if hasOwnCache && table != bodyRows.prefix {
 		return t.getCached(key, use)
 	}
 	return t.getUncached(key, use)
@@ -301,7 +302,9 @@ func (t *Txn) load(key []byte) (value []byte, ok bool) {
 	return value, t.checkHealthy()
 }
 
-// decode calls f, which may be nil, with the value of a row, and reports whether the row is intact.
+// decode checks the format byte that begins a row's value, and passes the remaining bytes to f, unless f is nil. A
+// wrong format or an error from f fails the transaction. decode returns false if the transaction has failed, now or
+// earlier.
 func (t *Txn) decode(key, value []byte, f func([]byte) error) bool {
 	switch {
 	case len(value) == 0 || value[0] != format:

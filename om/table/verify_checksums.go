@@ -113,9 +113,9 @@ func (db *DB) Unverified() bool { return db.verifyPostponed }
 // verifyRows detects lost rows during Open: it reads all rows, and compares them with the checksum that the last commit
 // has recorded. It skips a read-only database, and if possible a large one.
 func (db *DB) verifyRows() error {
-	// Reading all rows of a large database would delay the start, so a cheaper check for lost files will do. The note
-	// is a file with the checksum of badger's list of files. If the note exists, Open has already checked that list.
-	_, err := os.Stat(filepath.Join(db.dir, noteName))
+	// Reading all rows of a large database would delay the start, so a check for lost files will do. Open has made
+	// that check if it found a saved checksum of badger's list of files, the MANIFEST.
+	_, err := os.Stat(filepath.Join(db.dir, manifestChecksumFile))
 	fileListWasChecked := err == nil
 	isLarge := db.verifyPostponed // Open postpones the verification of tables only for a large database
 	canSkip := isLarge && fileListWasChecked
@@ -181,8 +181,8 @@ func readManifest(dir string, o Options) (manifest badger.Manifest, err error) {
 	return manifest, err
 }
 
-// verifyFile verifies the checksums of a table's file, which has up to 64 MiB. It reads the file in one piece, because
-// page faults would make a hard disk seek.
+// verifyFile loads one of badger's SST files, verifies its checksums, and returns it. A missing or damaged file yields
+// ErrCorrupt. The file (up to 64 MiB) is read at once, because the page faults of mmap would make a hard disk seek.
 func verifyFile(dir string, id uint64) (t *badgertable.Table, err error) {
 	b, err := os.ReadFile(badgertable.NewFilename(id, dir))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO) {
@@ -191,7 +191,7 @@ func verifyFile(dir string, id uint64) (t *badgertable.Table, err error) {
 		return nil, err
 	}
 	defer func() {
-		if p := recover(); p != nil { // badger uses the footer of a table before it verifies a checksum
+		if p := recover(); p != nil { // badger parses the footer before verifying it, so damage can make it panic
 			err = fmt.Errorf("%w: table %d makes no sense: %v", ErrCorrupt, id, p)
 		}
 	}()

@@ -42,7 +42,7 @@ type Task struct {
 	// Oldest returns for how long the oldest item has been due. If it is nil, that is the age of the unfinished run.
 	Oldest func() time.Duration
 
-	term        uint64 // of the last run
+	lastRunTerm uint64 // of the last run
 	batchBegan  time.Time
 	nextBatchAt time.Time
 	runBeganNs  atomic.Int64 // the beginning of the unfinished run, in Unix nanoseconds; 0: there is none
@@ -94,7 +94,7 @@ func (r *Runner) round(ctx context.Context, lane []*Task) (more bool) {
 		if !leads {
 			t.clearBacklogTimer() // only a leader has work with which it could fall behind
 		} else if t.isDue(term) {
-			t.term = term
+			t.lastRunTerm = term
 			taskHasMore := r.batch(ctx, t)
 			more = more || taskHasMore
 		}
@@ -104,7 +104,7 @@ func (r *Runner) round(ctx context.Context, lane []*Task) (more bool) {
 
 // isDue reports whether the task should run now. Each task runs at the beginning of a leader's term.
 func (t *Task) isDue(term uint64) bool {
-	if term != t.term || !time.Now().Before(t.nextBatchAt) {
+	if term != t.lastRunTerm || !time.Now().Before(t.nextBatchAt) {
 		return true
 	}
 	return t.Due != nil && t.Due(t.batchBegan)
@@ -167,8 +167,9 @@ func (r *Runner) backlog(t *Task) (age time.Duration) {
 	if _, leads := r.leading(); !leads {
 		return 0
 	}
-	if since := t.runBeganNs.Load(); since != 0 {
-		age = time.Since(time.Unix(0, since))
+	beganNs := t.runBeganNs.Load()
+	if hasUnfinishedRun := beganNs != 0; hasUnfinishedRun {
+		age = time.Since(time.Unix(0, beganNs))
 	}
 	if t.Oldest != nil {
 		age = max(age, t.Oldest())

@@ -15,7 +15,7 @@ func (c *Clock) Check() Status {
 	c.forgetSilentClocks(elapsed)
 	updated := *c.lastComparison.Load() // a copy, because readers take no lock
 	updated.others = c.sortedOtherClocks()
-	updated.starting = elapsed < c.startupEnd // some servers may not have reported yet
+	updated.awaitsSomeClocks = elapsed < c.startupEnd // some servers may not have reported yet
 	updated.awaitsPeer = c.cfg.Peers && !c.peerWaitEnded
 
 	// The best estimate is this machine's clock, corrected just enough to agree with the majority.
@@ -81,7 +81,7 @@ func (c *Clock) followMajority(clocks *comparison, majority clockRange, elapsed 
 
 	// During startup, the majority also moves because more and more servers report their clocks. But if none has
 	// reported yet, a move can only be a jump of our own clock.
-	isCollectingClocks := clocks.starting && len(clocks.others) > 0
+	isCollectingClocks := clocks.awaitsSomeClocks && len(clocks.others) > 0
 	isRealJump := !isCollectingClocks && jump.Abs() > c.cfg.MaxOffset
 	if isRealJump {
 		if c.jumpSeenAt == noJump {

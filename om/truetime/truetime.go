@@ -72,11 +72,11 @@ type Clock struct {
 
 // comparison holds the input of Now. It is never changed, only replaced.
 type comparison struct {
-	others     []wallClock // of the other servers, sorted
-	logClock   wallClock   // runs on from the last time in the raft log (see RecordPastTime), or is noLogClock
-	lastAgreed wallClock   // what the clocks agreed on before an unexplained jump
-	starting   bool        // not all clocks have been heard yet
-	awaitsPeer bool        // no peer has answered yet
+	others           []wallClock // of the other servers, sorted
+	logClock         wallClock   // runs on from the last time in the raft log (see RecordPastTime), or is noLogClock
+	lastAgreed       wallClock   // what the clocks agreed on before an unexplained jump
+	awaitsSomeClocks bool        // not all clocks have been heard yet
+	awaitsPeer       bool        // no peer has answered yet
 }
 
 // noLogClock is the value of comparison.logClock when there is no reason to suspect the clock with which the
@@ -115,10 +115,10 @@ func New(cfg Config) *Clock {
 // whether there are other oms, whose clocks are still to be heard.
 func initialComparison(own wallClock, hasPeers bool) *comparison {
 	return &comparison{
-		logClock:   noLogClock, // until RecordPastTime has compared the clock with the raft log
-		lastAgreed: own,        // there is no other clock yet that could disagree
-		starting:   true,       // ends when all servers have had time to report
-		awaitsPeer: hasPeers,   // ends when the first other om answers
+		logClock:         noLogClock, // until RecordPastTime has compared the clock with the raft log
+		lastAgreed:       own,        // there is no other clock yet that could disagree
+		awaitsSomeClocks: true,       // ends when all servers have had time to report
+		awaitsPeer:       hasPeers,   // ends when the first other om answers
 	}
 }
 
@@ -159,7 +159,7 @@ func (c *Clock) lowerBound(clocks *comparison, best wallClock, majority clockRan
 	earliest := min(best, majority.earliest)
 
 	// Until all clocks have been heard, even the slowest one may turn out to be in the majority.
-	if clocks.starting && len(clocks.others) > 0 {
+	if clocks.awaitsSomeClocks && len(clocks.others) > 0 {
 		slowest := clocks.others[0] // the list is sorted
 		earliest = min(earliest, slowest)
 	}
@@ -258,8 +258,8 @@ func (c *Clock) StopWaitingForPeers() (wasWaiting bool) {
 	return true
 }
 
-// Heard records the time that another server has just reported. It ignores 0. elsewhere is true if the server
-// runs on another machine, and so has another clock.
+// Heard adds the time that another server has just reported to the recent samples of that server's clock. A unixNano of
+// 0 stands for no report. elsewhere is true if the server runs on another machine, and so has an independent clock.
 func (c *Clock) Heard(id string, unixNano int64, elsewhere bool) {
 	if unixNano == 0 {
 		return

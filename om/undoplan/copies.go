@@ -13,7 +13,7 @@ import (
 // storedVersions summarizes the versions that a key has now. It is empty unless the undo is exact.
 type storedVersions struct {
 	copies          []Order       // of the versions that the undo removes, the oldest first
-	survivor        *ompb.KeyInfo // the head of the newest version that is not in copies, or nil
+	newestRemaining *ompb.KeyInfo // the head of the newest version that is not in copies, or nil
 	keepsRelabelled bool          // see isRelabelled
 }
 
@@ -33,8 +33,8 @@ func (p *planner) summarizeVersions() (summary storedVersions) {
 			summary.copies = append(summary.copies, sortKey)
 			continue
 		}
-		if summary.survivor == nil {
-			summary.survivor = version // the newest version that stays
+		if summary.newestRemaining == nil {
+			summary.newestRemaining = version
 		}
 		// An undo does not revert new tags or ACLs ("labels"), but warns about them.
 		summary.keepsRelabelled = summary.keepsRelabelled || p.isRelabelled(version)
@@ -125,7 +125,7 @@ func (p *planner) shouldUncoverInstead(step *ompb.UndoStep) bool {
 // then becomes current. The step is redundant if that version is what the key should show.
 func (p *planner) removingCopiesSuffices(step *ompb.UndoStep) bool {
 	wantsKeyDeleted := step.Restore.Delete
-	newestRemaining := p.stored.survivor
+	newestRemaining := p.stored.newestRemaining
 	if newestRemaining == nil {
 		return wantsKeyDeleted // the key has only copies, and disappears with them
 	}

@@ -115,7 +115,7 @@ func (p *planner) makeExact() *ompb.UndoStep {
 	switch {
 	case wanted.Version != nil:
 		return p.restoreIfDifferent(wanted, p.restoreIndex)
-	case p.Current == nil:
+	case p.Current == nil: // the key was absent then, and is absent now
 		return nil
 	case p.Incomplete: // the history has lost versions, so the key may only look new
 		return p.revertSeeminglyNewKey()
@@ -236,7 +236,7 @@ func (p *planner) isMissingOrRestored() bool {
 	return false
 }
 
-// lastUpload returns the last object that a deleted key had, together with the record of its removal. Removals after
+// lastUpload returns the last current version of a deleted key, together with the record of its removal. Removals after
 // untilIndex are ignored. The result is empty if the key should stay deleted.
 func (p *planner) lastUpload(untilIndex uint64) Record {
 	for record := range p.historyLatestFirst {
@@ -278,9 +278,9 @@ func (p *planner) shouldStayDeleted(removal *ompb.Removal) bool {
 		return false
 	}
 
-	// If an administrator has removed an unwanted upload with an earlier undo, the upload should not return. An
-	// administrator's undo can be told from other undos by the flag Unlisted on its removals.
-	removedByAdminsUndo := removal.GetByUndo() && removal.GetUnlisted()
+	// If an administrator has removed an unwanted upload with an earlier undo, the upload should not return.
+	isHiddenFromChangeSets := removal.GetUnlisted() // an undo hides an object's removal only for an administrator
+	removedByAdminsUndo := removal.GetByUndo() && isHiddenFromChangeSets
 	return removedByAdminsUndo
 }
 
@@ -335,7 +335,8 @@ func (p *planner) restoreStep(source Record, asOf uint64) *ompb.UndoStep {
 func (p *planner) cutAppends(step *ompb.UndoStep, source Record, asOf uint64) {
 	appendIndex, appender := p.appendAfter(source, asOf, anyUser)
 	// If the version was never removed, the appends are the change that the operator should see in the plan.
-	undoesOnlyAppends := appendIndex != 0 && source.Removal == nil
+	hasLaterAppends := appendIndex != 0
+	undoesOnlyAppends := hasLaterAppends && source.Removal == nil
 	if undoesOnlyAppends {
 		describeUndoneChange(step, source.Version.ModifiedNs, appender)
 	}

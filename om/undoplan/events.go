@@ -52,9 +52,8 @@ func (k *Key) formerCurrentVersions(yield func(Record) bool) {
 			lastSkipped = record
 			continue
 		}
-		// If one raft entry changes a version's tags and then deletes the version, it leaves two records. The second
-		// has the real deletion, but looks like that of a noncurrent version, so the loop has just skipped it. The call
-		// below combines such a pair, and ignores lastSkipped if it is unrelated to record.
+		// A version that one raft entry retags and then deletes has two records: record for the retagging, and
+		// lastSkipped for the deletion. Yield such a pair as one, and any other record unchanged.
 		if !yield(mergeRetagWithRemoval(record, lastSkipped)) {
 			return
 		}

@@ -91,7 +91,8 @@ func (p *planner) hasChangedAfterRange() bool {
 
 	// then.Version includes what was appended to it later, so comparing the objects would not reveal appends.
 	appendIndex, _ := p.appendAfter(then, p.UntilIndex, anyUser)
-	return appendIndex != 0 || !p.Current.SameObject(then.Version)
+	wasAppendedTo := appendIndex != 0
+	return wasAppendedTo || !p.Current.SameObject(then.Version)
 }
 
 // BeforeLastLoss returns the raft index just before a user last deleted or overwrote the key's object, or 0 if the

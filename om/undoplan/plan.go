@@ -85,8 +85,8 @@ func Plan(undo Undo, key Key, from Cursor) Decision {
 
 	currentStep := p.stepForCurrent()
 	if currentStep == nil {
-		// The key is meant to keep its current version. Restoring a permanently deleted version could defeat that, by
-		// landing on top. Only in that case does findCeiling return a limit, which blocks the restore of that version.
+		// What clients see under this key must not change. If a restored version would end up on top and change it, set
+		// a ceiling: versions that are newer than the ceiling stay deleted.
 		p.ceiling = p.findCeiling()
 		if p.ceiling != nil {
 			p.warn(undowarning.BlockedByLaterDeletion)
@@ -167,8 +167,8 @@ func (p *planner) allSteps(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Cu
 // withSafeguards protects the step that sets the key's current version against three hazards: a concurrent write, a
 // version id that is taken, and the loss of appended bytes. It changes and returns the step.
 func (p *planner) withSafeguards(step *ompb.UndoStep) *ompb.UndoStep {
-	// The step must fail if a client has written the key since the undo began. An object's generation is the raft index
-	// of its last write, so such an object never matches a generation of at most BeganIndex.
+	// The step must fail if a client has written the key since the undo began. A generation is the raft index of the
+	// last write. If the undo began at 100 and a client wrote at 105, the step demands generation 100, and fails.
 	step.Otherwise = p.fallback(step) // runs if the step fails, and restores the version as a noncurrent one
 	step.Replaces = p.Current != nil
 	step.Restore.IfGeneration = min(p.Current.GetGeneration(), p.BeganIndex)

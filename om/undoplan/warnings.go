@@ -219,7 +219,7 @@ func (p *planner) summarizeRemovals(afterIndex uint64) (summary removalSummary) 
 func (p *planner) findRepair(removal event, undoWrites []event) (repair event, laterUndos []event, found bool) {
 	for i, write := range undoWrites {
 		if write.index < removal.index {
-			break
+			break // this write and the remaining ones came before the removal
 		}
 		// A repair restores either the removed object, or the object from before all undone changes.
 		restored := write.record.Version
@@ -249,7 +249,8 @@ func (p *planner) isRemovalToUndo(change event) bool {
 	if change.kind != removed || change.byUndo {
 		return false
 	}
-	if !p.isNamedUser(change.actor) || change.index > p.UntilIndex {
+	isAfterUndonePeriod := change.index > p.UntilIndex
+	if !p.isNamedUser(change.actor) || isAfterUndonePeriod {
 		return false
 	}
 
@@ -266,7 +267,8 @@ func (p *planner) isRemovalToUndo(change event) bool {
 //
 // Creating the key does not count as a change: if bob creates it and alice deletes it, the result is false.
 func (p *planner) wasChangedByBoth() bool {
-	byNamedUser := p.firstUndoneIndex != 0 // any change that is undone counts, even one that the loop skips
+	undoesAnyChange := p.firstUndoneIndex != 0
+	byNamedUser := undoesAnyChange // even if the loop skips that change
 	byOtherUser := false
 	for change := range p.events { // back in time
 		if change.index > p.UntilIndex || change.resultsFromUndo() {

@@ -6,7 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// RulesSetting returns the rules of all targets without their progress.
+// RulesSetting returns a bucket's replication configuration as a Setting: the stored document, and a copy of the rules
+// of all targets. Since and Scanning are cleared, because they track om's progress and are not set by the user.
 func (all *ReplicationTargets) RulesSetting(document []byte) *Setting {
 	set := &ChangeTargets_Rules{Document: document}
 	for _, t := range proto.CloneOf(all).Targets {

@@ -223,10 +223,12 @@ func (a *Control) newObjectACL(r *request.Request, resource *request.Resource) (
 // come from MinIO send such ACLs, which had no effect there.
 func (a *Control) dropsPublicACL(r *request.Request, on *request.Resource, b client.Bucket, acl *client.ACL) bool {
 	ignoresPublicACLs := b.PublicAccessBlock != nil && b.PublicAccessBlock.IgnorePublicACLs
-	if !a.Secure || !ignoresPublicACLs {
+	enforcesPermissions := a.Secure
+	if !enforcesPermissions || !ignoresPublicACLs {
 		return false
 	}
-	if r.Header.Get(cannedHeader) == "" || !authz.PublicGrants(grantsOf(acl)) {
+	hasPublicCannedACL := r.Header.Get(cannedHeader) != "" && authz.PublicGrants(grantsOf(acl))
+	if !hasPublicCannedACL {
 		return false
 	}
 	// Ask whether the caller may set an ACL that shares the object with others. A denial does not fail the request, so

@@ -321,21 +321,22 @@ func refInResponse(r *request.Request, object *client.Object) client.KeyRef {
 }
 
 // Decide returns AccessDenied if the caller lacks the permission.
-func (a *Control) Decide(r *request.Request, on *request.Resource, n Need) error {
+func (a *Control) Decide(r *request.Request, on *request.Resource, need Need) error {
 	if !a.Secure {
 		return nil
 	}
-	q := a.question(r, on, n)
+	question := a.question(r, on, need)
 	var err error
-	if q.Bucket.Policy, _, err = a.Policies.Of(r.Context(), n.Bucket); err != nil {
+	if question.Bucket.Policy, _, err = a.Policies.Of(r.Context(), need.Bucket); err != nil {
 		return err
 	}
-	if err := a.enforce(r, q, q.Decide()); err != nil {
+	if err := a.enforce(r, question, question.Decide()); err != nil {
 		return err
 	}
 	// The rights may change while the body arrives, so Confirm must be able to repeat the decision.
-	if r.Incoming != nil && !r.BodyEnded {
-		on.Granted = append(on.Granted, a.newRecheck(n))
+	isBodyPending := r.Incoming != nil && !r.BodyEnded
+	if isBodyPending {
+		on.Granted = append(on.Granted, a.newRecheck(need))
 	}
 	return nil
 }

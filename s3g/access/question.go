@@ -56,8 +56,8 @@ func (a *Control) conditionKeys(r *request.Request, resource *request.Resource, 
 		keys.ref.VersionID = request.VersionName(need.Object.VersionID)
 	}
 
-	// Without an object, policies written for MinIO may take the tags in the request for the object's tags. A caller
-	// must not supply the tags of a missing object in that way, so an empty object stands in for it.
+	// Present a missing object as one without tags. Given nil, policies written for MinIO may fall back to the tags in
+	// the request, which the caller can choose.
 	if need.Object == nil && authz.NeedsObject(need.Action) {
 		keys.object = new(client.Object)
 	}

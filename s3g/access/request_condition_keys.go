@@ -80,7 +80,8 @@ func tagValues(tags map[string]string, lowerName string) (values []string) {
 	return values
 }
 
-// globalValues returns the condition keys of all AWS services.
+// globalValues returns the request's values for a global condition key: one that is not specific to S3, such as
+// aws:sourceip. It returns nil if the request has none. Keys that describe the caller are answered by r.Caller.
 func (k *ConditionKeys) globalValues(name string) []string {
 	r := k.R
 	if r.Caller != nil {

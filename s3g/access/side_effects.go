@@ -82,25 +82,25 @@ func (a *Control) AllowETags(r *request.Request, on *request.Resource, ref clien
 	return a.Decide(r, on, Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: ref, Object: &o})
 }
 
-// AllowNewBucket decides whether the caller may create a bucket with these options, apart from
-// s3:CreateBucket. As on AWS, a private ACL needs no permission.
+// AllowNewBucket checks the extra permissions that the options of a new bucket require, such as the permission to turn
+// on object lock. It does not check s3:CreateBucket itself. As on AWS, a private ACL needs no permission.
 func (a *Control) AllowNewBucket(r *request.Request, o *client.CreateBucketOptions) error {
 	if !a.Secure {
 		return nil
 	}
-	toSet := func(name string) string { return bucketsetting.Named(name).Action("PUT") }
+	actionToSet := func(name string) string { return bucketsetting.Named(name).Action("PUT") }
 	for _, property := range [...]struct {
-		action string
-		set    bool
+		action      string
+		isRequested bool
 	}{
-		{toSet(bucketsetting.ACL), GrantsOthers(o.ACL, o.Owner)},
-		{toSet(bucketsetting.ObjectLock), o.ObjectLock},
-		{toSet(bucketsetting.Versioning), o.ObjectLock}, // object lock turns versioning on
-		{toSet(bucketsetting.Ownership), o.Ownership != ""},
+		{actionToSet(bucketsetting.ACL), GrantsOthers(o.ACL, o.Owner)},
+		{actionToSet(bucketsetting.ObjectLock), o.ObjectLock},
+		{actionToSet(bucketsetting.Versioning), o.ObjectLock}, // object lock turns versioning on
+		{actionToSet(bucketsetting.Ownership), o.Ownership != ""},
 		// The only document that a new bucket can have holds its tags.
 		{"s3:TagResource", len(o.Documents) > 0},
 	} {
-		if !property.set {
+		if !property.isRequested {
 			continue
 		}
 		q := &authz.Question{

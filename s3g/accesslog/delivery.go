@@ -25,15 +25,15 @@ import (
 type Finder func(ctx context.Context, bucket string) (*Target, error)
 
 const (
-	maxObject  = 4 << 20     // bytes; with this many, lines are stored before the interval ends
-	maxBatches = 10_000      // buckets with requests since the last delivery
-	maxAge     = time.Hour   // for which a failing delivery is retried
-	maxQuiet   = 10_000      // buckets that are cached as having no log
-	quietTime  = time.Minute // how long a bucket is cached as having no log
-	tick       = time.Second
-	retryTime  = 30 * time.Second // after a failure
-	putTimeout = 30 * time.Second
-	stopGrace  = 3 * time.Second // for a delivery that is under way when Run ends
+	maxObject            = 4 << 20     // bytes; with this many, lines are stored before the interval ends
+	maxBatches           = 10_000      // buckets with requests since the last delivery
+	maxAge               = time.Hour   // for which a failing delivery is retried
+	maxBucketsWithoutLog = 10_000      // buckets that are cached as having no log
+	quietTime            = time.Minute // how long a bucket is cached as having no log
+	tick                 = time.Second
+	retryTime            = 30 * time.Second // after a failure
+	putTimeout           = 30 * time.Second
+	stopGrace            = 3 * time.Second // for a delivery that is under way when Run ends
 )
 
 // Log collects lines and delivers them.
@@ -63,17 +63,16 @@ type batch struct {
 	nextAttempt time.Time // when Run looks at the batch again
 }
 
-// New returns a log without lines. Lines are collected for the interval, and Run delivers them.
-// They may take memory bytes. lost is called with the number of lines that could not be stored.
+// New returns an empty access log. It collects lines for interval before Run delivers them, and buffers about memory
+// bytes at most. lost is called with the number of lines that could not be stored.
 func New(find Finder, interval time.Duration, memory int64, lost func(lines float64), log zerolog.Logger) *Log {
-	// quiet remembers the buckets that have no log.
-	quiet, err := lru.New[string, time.Time](maxQuiet)
+	bucketsWithoutLog, err := lru.New[string, time.Time](maxBucketsWithoutLog)
 	if err != nil {
 		panic(err) // the size is not positive
 	}
 	return &Log{
 		find: find, interval: interval, memory: memory, lost: lost, log: log,
-		withoutLog: quiet, wake: make(chan struct{}, 1), batches: map[batchID]*batch{},
+		withoutLog: bucketsWithoutLog, wake: make(chan struct{}, 1), batches: map[batchID]*batch{},
 	}
 }
 
@@ -159,11 +158,11 @@ func (l *Log) deliver(ctx context.Context, flush bool) {
 			l.log.Warn().Err(err).Str("bucket", id.bucket).Msg("could not store the access log of a bucket, will retry")
 			l.retryOrGiveUp(id)
 		case doneBytes == 0:
-			// The first attempt is due at once, but only checks that the bucket has logging enabled.
+			// The batch is still too small and too young. store has only checked that the bucket has logging enabled.
 			l.keepCollecting(id)
 		default:
-			l.mu.Lock() // unlike the two methods above, dropLines does not take the lock itself
-			l.dropLines(id, doneBytes, time.Now())
+			l.mu.Lock()
+			l.dropLinesLocked(id, doneBytes, time.Now())
 			l.mu.Unlock()
 		}
 	}
@@ -225,7 +224,7 @@ func (l *Log) retryOrGiveUp(id batchID) {
 	if now.After(dueAt.Add(maxAge)) {
 		lineCount := bytes.Count(pending.lines, []byte("\n"))
 		l.lost(float64(lineCount))
-		l.dropLines(id, len(pending.lines), now)
+		l.dropLinesLocked(id, len(pending.lines), now)
 		return
 	}
 	pending.nextAttempt = now.Add(retryTime)
@@ -242,9 +241,9 @@ func (l *Log) keepCollecting(id batchID) {
 	}
 }
 
-// dropLines removes the first size bytes from a batch, after those lines have been delivered or given up. It deletes
-// the batch if nothing remains. The caller holds l.mu.
-func (l *Log) dropLines(id batchID, size int, now time.Time) {
+// dropLinesLocked removes the first size bytes from a batch, after those lines have been delivered or given up. It
+// deletes the batch if nothing remains. The caller holds l.mu.
+func (l *Log) dropLinesLocked(id batchID, size int, now time.Time) {
 	pending := l.batches[id]
 	l.size -= size
 	pending.lines = bytes.Clone(pending.lines[size:]) // a subslice would keep the dropped lines in memory

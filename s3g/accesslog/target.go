@@ -37,7 +37,7 @@ func (t *Target) key(bucket string, day, now time.Time) string {
 		return t.Prefix + now.UTC().Format(format) + unique
 	}
 	at := day
-	if t.ByDelivery {
+	if t.ByDelivery { // date the object by when it is written, not by the day of its requests
 		at = now.UTC()
 	}
 	return t.Prefix + t.Account + "/" + t.Region + "/" + bucket + at.Format("/2006/01/02/") + at.Format(format) + unique

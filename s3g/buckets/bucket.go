@@ -194,7 +194,8 @@ func (s *Service) resetACL(r *request.Request, on *request.Resource, acl *client
 	private := access.OwnersACL(b.Owner)
 	acl = cmp.Or(acl, private)
 	isPrivate := b.ACL == nil || slices.Equal(b.ACL.Grants, private.Grants)
-	if isPrivate && slices.Equal(acl.Grants, private.Grants) {
+	staysPrivate := isPrivate && slices.Equal(acl.Grants, private.Grants)
+	if staysPrivate {
 		return nil
 	}
 	if err := s.access.Decide(r, on, access.Need{Action: "s3:PutBucketAcl", Bucket: b}); err != nil {
@@ -258,8 +259,8 @@ func (s *Service) DeleteBucket(w http.ResponseWriter, r *request.Request, on *re
 	return request.WriteNoContent(w)
 }
 
-// abortUploads aborts the unfinished uploads of a bucket without objects. om checks afterwards
-// whether the bucket is empty, because an object or an upload may have been added in the meantime.
+// abortUploads prepares the deletion of a bucket by aborting its unfinished uploads, unless it still has objects.
+// An object or an upload may be added meanwhile, so om checks again that the bucket is empty when it deletes it.
 func (s *Service) abortUploads(r *request.Request, on *request.Resource) error {
 	contents, err := s.store.ListVersions(r.Context(), r.BucketRef(),
 		client.VersionListOptions{Limit: 1, ExpectedOwner: r.ExpectedOwner(on)})

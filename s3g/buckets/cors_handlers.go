@@ -118,7 +118,7 @@ func (s *Service) Preflight(w http.ResponseWriter, r *request.Request, on *reque
 		return s3err.BadRequest.With("Insufficient information. Origin request header needed.")
 	case q.Method == "":
 		return s3err.BadRequest.With("Invalid Access-Control-Request-Method: null")
-	case !cors.Method(q.Method):
+	case !cors.IsValidMethod(q.Method):
 		return s3err.BadRequest.With("Invalid Access-Control-Request-Method: " + request.Text(q.Method))
 	}
 	forbidden := s3err.AccessForbidden.WithField("Method", q.Method).WithField("ResourceType", resourceType(r))

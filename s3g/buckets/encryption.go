@@ -46,6 +46,6 @@ func (s *Service) DeleteBucketEncryption(w http.ResponseWriter, r *request.Reque
 
 func (s *Service) setEncryption(w http.ResponseWriter, r *request.Request, on *request.Resource,
 	e client.DefaultEncryption) error {
-	defer s.encryption.Plain.Remove(r.Bucket) // from the cache of buckets without default encryption
+	defer s.encryption.UnencryptedBuckets.Remove(r.Bucket) // from the cache of buckets without default encryption
 	return s.changeBucket(w, r, on, client.BucketChange{Encryption: &e})
 }

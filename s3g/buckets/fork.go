@@ -49,7 +49,7 @@ func (s *Service) fork(w http.ResponseWriter, r *request.Request, on *request.Re
 	if err := s.access.AllowFork(r, on, source, &o); err != nil {
 		return err
 	}
-	o.SourceOwner = source.Owner
+	o.SourceOwner = source.Owner // fail if the source has changed owners since it was authorized
 	if _, err := s.store.ForkBucket(r.Context(), client.S3Bucket(name), o); err != nil {
 		return err
 	}

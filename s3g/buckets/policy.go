@@ -37,7 +37,7 @@ func (s *Service) PutBucketPolicy(w http.ResponseWriter, r *request.Request, on 
 			return malformedPolicy(err)
 		}
 	}
-	// A principal that is deleted later is shown by its unique id, and the policy must still fit the limit then.
+	// If a user or role is deleted later, the policy shows its unique id instead, which may be longer. Allow for that.
 	if err := authz.CheckSize(len(doc) + iam.GrowthByUniqueIDs(doc, change.Principals)); err != nil {
 		return malformedPolicy(err)
 	}

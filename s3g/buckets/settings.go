@@ -94,7 +94,8 @@ func (s *Service) document(r *request.Request, on *request.Resource, kind string
 	if err != nil {
 		return nil, err
 	}
-	if len(doc.Principals) > 0 { // a policy that names identities of IAM, which may have changed
+	// A policy is bound to the permanent ids of the users and roles in it, whose names may have changed since.
+	if namesIdentities := len(doc.Principals) > 0; namesIdentities {
 		return s.access.IAM.Directory().PolicyWithCurrentNames(r.Context(), doc.Content, doc.Principals)
 	}
 	return doc.Content, nil

@@ -62,7 +62,8 @@ func Content[T any](parse func([]byte) (T, error)) func(client.Document) (T, err
 	return func(d client.Document) (T, error) { return parse(d.Content) }
 }
 
-// Of returns the document of b, and whether there is one.
+// Of returns the bucket's parsed document of this kind, such as its policy, from the cache or else from om. ok is false
+// if the bucket has none. b.Documents has the raft index of each document's last change, which reveals a stale entry.
 func (d *Documents[T]) Of(ctx context.Context, b client.Bucket) (value T, ok bool, err error) {
 	index, ok := b.Documents[d.kind]
 	if !ok {

@@ -97,8 +97,9 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(f.content))
 }
 
-// servePage sends the page. Its policy allows only scripts and styles with the nonce of this
-// response, because every object of every bucket has the same origin.
+// servePage sends the console's HTML page. Objects are served from the same origin as the page, so trusting that origin
+// would mean trusting any uploaded script. The Content-Security-Policy therefore allows only the scripts and styles
+// that carry the random nonce of this response.
 func (c *Console) servePage(w http.ResponseWriter, r *http.Request) {
 	data := c.data
 	data.Nonce = rand.Text()

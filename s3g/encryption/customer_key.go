@@ -84,20 +84,20 @@ func hasHeaderWith(h http.Header, prefix string) bool {
 	return false
 }
 
-// ReaderKey returns the customer key that r needs to read o, nil if it needs none. prefix is the
-// prefix of the headers with the key.
-func (k *Service) ReaderKey(r *request.Request, prefix string, o *client.Object) (*CustomerKey, error) {
-	// A read must not ask for an encryption. In a copy, whose source has another prefix, that header is meant for the
-	// target.
-	if prefix == request.CustomerPrefix && r.Header.Get(request.SSEHeader) != "" {
+// ReaderKey returns the verified SSE-C key with which r can read the object, or nil if the object needs none.
+// headerPrefix selects the headers with the key: those of a direct read, or those for the source of a copy.
+func (k *Service) ReaderKey(r *request.Request, headerPrefix string, object *client.Object) (*CustomerKey, error) {
+	// Only a write may ask for encryption. A copy is also a write, so it may have that header.
+	isDirectRead := headerPrefix == request.CustomerPrefix
+	if isDirectRead && r.Header.Get(request.SSEHeader) != "" {
 		return nil, encryptionArgument(request.Text(r.Header.Get(request.SSEHeader)),
 			"x-amz-server-side-encryption header is not supported for this operation.")
 	}
-	customer, err := k.customerKey(r, prefix)
+	customer, err := k.customerKey(r, headerPrefix)
 	if err != nil {
 		return nil, err
 	}
-	needsKey := o.Encryption != nil && o.Encryption.Kind == sse.KindCustomer
+	needsKey := object.Encryption != nil && object.Encryption.Kind == sse.KindCustomer
 	switch {
 	case needsKey && customer == nil:
 		return nil, s3err.InvalidRequest.With("The object was stored using a form of Server Side Encryption. " +
@@ -106,11 +106,11 @@ func (k *Service) ReaderKey(r *request.Request, prefix string, o *client.Object)
 		return nil, s3err.InvalidRequest.With("The encryption parameters are not applicable to this object.")
 	case !needsKey:
 		return nil, nil
-	case !customer.Is(o.Encryption.CustomerKeyMD5):
+	case !customer.Is(object.Encryption.CustomerKeyMD5):
 		return nil, s3err.AccessDenied
 	}
 	// The MD5 matches, but only unwrapping the data key proves that this is the right key.
-	_, err = k.DataKey(r.Context(), o.Encryption, customer)
+	_, err = k.DataKey(r.Context(), object.Encryption, customer)
 	return customer, err
 }
 

@@ -59,10 +59,10 @@ func (m MasterKeys) Try(ctx context.Context, key client.DataKey) error {
 
 // Service encrypts and decrypts objects.
 type Service struct {
-	cfg    MasterKeys
-	store  storage.Store
-	access *access.Control
-	Plain  plainBuckets
+	cfg                MasterKeys
+	store              storage.Store
+	access             *access.Control
+	UnencryptedBuckets plainBuckets
 
 	failed        failedKeys
 	fileLacksKeys atomic.Bool
@@ -70,7 +70,10 @@ type Service struct {
 
 // New returns the encryption of the objects in store.
 func New(cfg MasterKeys, store storage.Store, who *access.Control) *Service {
-	return &Service{cfg: cfg, store: store, access: who, Plain: cache.NewCache[string, time.Time](maxPlainBuckets)}
+	return &Service{
+		cfg: cfg, store: store, access: who,
+		UnencryptedBuckets: cache.NewCache[string, time.Time](maxPlainBuckets),
+	}
 }
 
 // Encrypter encrypts the bytes of one object or part. The methods of a nil encrypter do not encrypt.

@@ -29,9 +29,9 @@ func (k *Service) WriterEncryption(r *request.Request, on *request.Resource) (Sp
 	if err != nil || !spec.Empty() {
 		return spec, err
 	}
-	// k.Plain caches the buckets without a default encryption, which saves a call of om. If this request has looked up
+	// The buckets without a default encryption are cached, which saves a call of om. If this request has looked up
 	// the bucket anyway (on.Bucket), that answer is more current.
-	until, cached := k.Plain.Get(r.Bucket)
+	until, cached := k.UnencryptedBuckets.Get(r.Bucket)
 	knownPlain := cached && r.Start.Before(until)
 	if knownPlain && on.Bucket == nil {
 		return spec, nil
@@ -41,7 +41,7 @@ func (k *Service) WriterEncryption(r *request.Request, on *request.Resource) (Sp
 		return spec, err
 	}
 	if b.Encryption == nil {
-		k.Plain.Add(strings.Clone(r.Bucket), r.Start.Add(plainTTL)) // the name may be a part of a long URL
+		k.UnencryptedBuckets.Add(strings.Clone(r.Bucket), r.Start.Add(plainTTL)) // the name may be a part of a long URL
 	}
 	return DefaultEncryption(b), nil
 }

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	maxFailedKeys = 10
-	lookEvery     = 2 * time.Second
-	tryVaultEvery = time.Minute
+	maxFailedKeys    = 10
+	keyCheckInterval = 2 * time.Second
+	tryVaultEvery    = time.Minute
 	// failedWritesKept ends the report of a key with which nobody writes any more, for example a retired one.
 	failedWritesKept = 5 * time.Minute
 	// pausePerSearchTime is the pause after a search for objects that need a key, as a multiple of the duration of the
@@ -110,7 +110,8 @@ func (k *Service) WhyMissing(id string) (reasons []string) {
 	return slices.Compact(reasons)
 }
 
-// Watch keeps MissingKeys and FileLacksKeys current, and renews the token of Vault, until ctx ends.
+// Watch runs the background tasks of encryption until ctx ends. They keep track of which master keys are unusable
+// (MissingKeys) or have vanished from the key file (FileLacksKeys), and renew the token for the KMS, which is Vault.
 func (k *Service) Watch(ctx context.Context) {
 	var watchers sync.WaitGroup
 	watchers.Go(func() { k.retryMissingKeys(ctx) })
@@ -126,7 +127,7 @@ func (k *Service) Watch(ctx context.Context) {
 // retryMissingKeys tries the MissingKeys regularly until ctx ends, and forgets those that work again, for example
 // after Vault was unsealed.
 func (k *Service) retryMissingKeys(ctx context.Context) {
-	for range ticks.Every(ctx, lookEvery) {
+	for range ticks.Every(ctx, keyCheckInterval) {
 		for id, key := range k.failed.all() {
 			if err := k.retry(ctx, key); err != nil {
 				k.failed.setReason(id, Reason(err))
@@ -146,7 +147,8 @@ func (k *Service) retry(ctx context.Context, key client.DataKey) error {
 	return k.cfg.Try(ctx, key)
 }
 
-// watchVault encrypts with each default key until ctx ends, so that an idle gateway also notices a failure.
+// watchVault probes the KMS (Vault) until ctx ends, so that even an idle gateway notices a failure. Each round encrypts
+// a throwaway data key with every KMS key that writes use by default.
 func (k *Service) watchVault(ctx context.Context) {
 	if k.cfg.KMS == nil {
 		return
@@ -188,7 +190,7 @@ func (k *Service) defaultKeys(ctx context.Context) []Spec {
 // forgetUnneededKeys regularly prunes k.failed, the list of unusable master keys that is shown to the operator. A key
 // stops being a problem once all objects that need it have been deleted and purged. The function runs until ctx ends.
 func (k *Service) forgetUnneededKeys(ctx context.Context) {
-	pause := lookEvery
+	pause := keyCheckInterval
 	for ticks.Sleep(ctx, pause) {
 		began := time.Now()
 		for id, key := range k.failed.all() {
@@ -204,7 +206,7 @@ func (k *Service) forgetUnneededKeys(ctx context.Context) {
 		// NeedsEncryptionKey makes om search the objects. Pause in proportion, so that the searches stay a small part
 		// of om's work in a store of any size.
 		searchTime := time.Since(began)
-		pause = min(lookEvery+pausePerSearchTime*searchTime, time.Hour)
+		pause = min(keyCheckInterval+pausePerSearchTime*searchTime, time.Hour)
 	}
 }
 
@@ -217,7 +219,7 @@ func (k *Service) watchKeyFile(ctx context.Context) {
 	if k.cfg.ClusterKeysFile == "" {
 		return
 	}
-	for ticks.Sleep(ctx, lookEvery) {
+	for ticks.Sleep(ctx, keyCheckInterval) {
 		// The read has its own goroutine, so that a hanging disk cannot delay the shutdown.
 		lacks := make(chan bool, 1)
 		go func() {

@@ -92,16 +92,16 @@ func (m MasterKeys) rewrapInVault(ctx context.Context, old client.DataKey) (clie
 	if err != nil || wrapped.KeyChecksum == old.KeyChecksum {
 		return old, err
 	}
-	// The result replaces the only copy of the data key, so Vault must show that it can decrypt it.
-	again, err := m.KMS.Unwrap(ctx, old.KeyID, old.Context, wrapped.Ciphertext)
+	// The result replaces the only copy of the data key, so first make sure that Vault can decrypt it.
+	decrypted, err := m.KMS.Unwrap(ctx, old.KeyID, old.Context, wrapped.Ciphertext)
 	if err != nil {
 		return old, err
 	}
-	if again != plain {
+	if decrypted != plain {
 		return old, errors.New("a data key has come back changed from Vault")
 	}
-	key := old
-	key.Wrapped = wrapped.Ciphertext
-	key.KeyChecksum = wrapped.KeyChecksum
-	return key, nil
+	rewrapped := old
+	rewrapped.Wrapped = wrapped.Ciphertext
+	rewrapped.KeyChecksum = wrapped.KeyChecksum
+	return rewrapped, nil
 }

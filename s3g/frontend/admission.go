@@ -93,8 +93,8 @@ func (a *Admission) Admit(ctx context.Context, w *Writer, demand Demand) (err er
 	return err
 }
 
-// Enter counts a request of a user until leave is called. All anonymous callers are one user. Enter returns SlowDown
-// if the requests of the user occupy three quarters of the connections.
+// Enter admits a request, which counts as running until the caller calls leave. It returns SlowDown if the user already
+// has maxRunning requests, so that one user cannot occupy all connections. Anonymous callers share one limit.
 func (a *Admission) Enter(user string) (leave func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -143,8 +143,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	}
 
 	// Memory was reserved for the request when it was admitted. A client that announces a body and then stays
-	// silent must not tie that memory up. So the first Read releases the reservation, and the Read that completes
-	// the start of the body takes it again.
+	// silent must not tie that memory up. So give the memory up until the first UnreservedBytes have arrived.
 	b.releaseMemoryOnce()
 	n, err := b.readWithDeadline(p)
 	b.total += int64(n)

@@ -185,8 +185,8 @@ func (c *conn) writeWithHeld(p []byte) (int, error) {
 	return max(n-heldBytes, 0), err // holdBack has already reported the held bytes as written
 }
 
-// write writes all of p, unless the client receives less than minRate. It judges the rate in rounds of half the stall
-// time.
+// write writes all of p, but gives up on a client that receives less than minRate bytes per second. It measures the
+// rate in rounds of half the stall timeout. The first round never fails, so a stalled client gets the full timeout.
 func (c *conn) write(p []byte) (int, error) {
 	round := c.stall / 2
 	done := 0
@@ -199,7 +199,8 @@ func (c *conn) write(p []byte) (int, error) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) { // all is written, or the connection has failed
 			return done, err
 		}
-		slow := n == 0 || n < int(round.Seconds()*minRate)
+		minBytes := int(round.Seconds() * minRate) // rounds down to 0 if the round is very short
+		slow := n == 0 || n < minBytes
 		// The first round may end without progress even if the client reads: the kernel wakes a writer only when a
 		// large part of its buffer is free. What the client has received by then counts for the second round.
 		if slow && !first {

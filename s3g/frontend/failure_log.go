@@ -36,7 +36,8 @@ func (f *FailureLog) Allow(now time.Time, log zerolog.Logger) bool {
 	return true
 }
 
-// Report starts a new period if the current one is over, and logs how many lines were omitted.
+// Report resets the rate limit of the log, which allows only so many lines per logPeriod. If the period is over, it
+// logs how many lines were omitted, and starts a new period. Otherwise it does nothing.
 func (f *FailureLog) Report(now time.Time, log zerolog.Logger) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

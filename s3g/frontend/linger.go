@@ -37,8 +37,9 @@ func (l *linger) closeWriteAndDrain(c socket) {
 	l.drain(c, c.SetReadDeadline)
 }
 
-// drain reads r to its end and reports whether it got there. setDeadline sets the deadline
-// of reads from r.
+// drain discards what the client of a refused request still sends, because closing the connection now could make the
+// client lose the response. It reports whether it has reached the end of r. It gives up after lingerTime, after
+// lingerBytes, or when the client is silent for l.idle. setDeadline sets the read deadline of r.
 func (l *linger) drain(r io.Reader, setDeadline func(time.Time) error) bool {
 	select {
 	case l.slots <- struct{}{}:

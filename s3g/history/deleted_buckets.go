@@ -71,14 +71,14 @@ func (s *Service) findDeleted(r *request.Request, id string) (client.Bucket, err
 	switch {
 	case i >= 0:
 		return all[i], nil
-	case err != nil:
+	case err != nil: // a failed listing is empty, so it never matches above
 		return client.Bucket{}, err
 	}
 	return client.Bucket{}, s3err.NoSuchBucket.WithField("BucketName", r.Bucket)
 }
 
-// UndeleteBucket handles POST ?ozone-undelete=ID. The bucket comes back empty. The response has the point in time
-// "Full", which the caller passes to UndoChanges to bring the objects back.
+// UndeleteBucket handles POST ?ozone-undelete=ID. The bucket comes back empty. The response's field "Full" is the point
+// in time before the bucket was emptied. The client passes it to UndoChanges to bring the objects back.
 func (s *Service) UndeleteBucket(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	deleted, err := s.findDeleted(r, r.Query.Get("ozone-undelete"))
 	if err != nil {

@@ -121,8 +121,9 @@ func (s *Service) checkSchedule(r *request.Request, on *request.Resource, newLim
 		return err
 	}
 
-	// What follows keeps a stolen access key from erasing history. om is asked to enforce that only in secure mode.
-	if !s.Access.Secure {
+	// The second check keeps a stolen access key from erasing history. om does not apply it in open mode, where
+	// everybody has full access.
+	if isOpenMode := !s.Access.Secure; isOpenMode {
 		return nil
 	}
 	bucket, err := s.Access.BucketOf(r, on)

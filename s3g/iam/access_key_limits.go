@@ -63,8 +63,8 @@ func (c *Caller) checkOwnAccessKeys(tx *Tx) error {
 	return nil
 }
 
-// grantsMoreThanStored reports whether k is new, or allows more than it does in s: it has another secret, is active
-// again, or has lost a limit.
+// grantsMoreThanStored reports whether saving the access key k would give somebody access that they lack now. That is
+// the case if the key is new, gets another secret, is reactivated, or loses a limit.
 func (s *State) grantsMoreThanStored(k client.AccessKey, details AccessKeyDetails) bool {
 	owner := s.keys[k.ID]
 	if owner == nil {

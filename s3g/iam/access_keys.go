@@ -214,9 +214,9 @@ func NewAccessKey() client.AccessKey {
 	return client.AccessKey{ID: newID("AKIA", keyLength), Secret: newSecret()}
 }
 
-// nameKey describes a user's name and password as an access key, for the responses of the IAM API. A user who has a
-// password can sign requests with these two. exists is false for a user without a password.
-func (c *call) nameKey(user *Identity) (key client.AccessKey, exists bool, err error) {
+// passwordAsAccessKey describes a user's name and password, which can sign requests too, as an access key for the
+// responses of the IAM API. exists is false for a user without a password.
+func (c *call) passwordAsAccessKey(user *Identity) (key client.AccessKey, exists bool, err error) {
 	// Passwords are in om's table of users, except for root's, which is in the gateway's settings.
 	omUser, err := c.dir.store.GetUser(c.ctx, client.UserQuery{Name: user.Name})
 	if err != nil && !errors.Is(err, ozerr.UserNotFound) {
@@ -235,12 +235,12 @@ func listAccessKeys(c *call, user *Identity) (fields, error) {
 	keys := list{}
 
 	// Some users can also sign requests with their name and password. That pair is listed as the first key.
-	nameKey, hasNameKey, err := c.nameKey(user) // already inactive if the user is disabled
+	passwordKey, hasPassword, err := c.passwordAsAccessKey(user) // already inactive if the user is disabled
 	if err != nil {
 		return nil, err
 	}
-	if hasNameKey {
-		keys = append(keys, shownKey(user.Name, nameKey))
+	if hasPassword {
+		keys = append(keys, shownKey(user.Name, passwordKey))
 	}
 
 	for _, key := range user.AccessKeys {
@@ -292,13 +292,13 @@ func (i *Identity) CheckActivation(key *client.AccessKey) error {
 // deleteAccessKey deletes the user's access key that the parameter AccessKeyId names.
 func deleteAccessKey(c *call, user *Identity) (fields, error) {
 	// A user can also sign with its name and password. The API shows that pair as one more key, the name key.
-	nameKey, hasNameKey, err := c.nameKey(user)
+	passwordKey, hasPassword, err := c.passwordAsAccessKey(user)
 	if err != nil {
 		return nil, err
 	}
 
 	// Deleting the name key means revoking the password, which is in om's table of users.
-	if hasNameKey && c.Form.Get("AccessKeyId") == nameKey.ID {
+	if hasPassword && c.Form.Get("AccessKeyId") == passwordKey.ID {
 		return nil, c.dir.changeUserRow(c.ctx, func() error { return c.dir.store.RevokeSecret(c.ctx, user.Name) })
 	}
 

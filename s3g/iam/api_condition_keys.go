@@ -13,29 +13,31 @@ type parameters struct {
 	arn    string // of the resource
 }
 
-// Values implements authz.ConditionKeys. A key that comes from a parameter exists only for the actions that use the
-// parameter, so that a caller cannot meet a condition by adding one. Other keys come from the caller, or else from the
-// HTTP request.
+// Values implements authz.ConditionKeys. It looks for the key among the request's parameters, then among the caller's
+// keys, and last among those of the HTTP request.
+//
+// A parameter counts only for the actions that use it. Otherwise a caller could meet a condition just by adding an
+// unused parameter.
 func (p parameters) Values(name string) []string {
 	switch name {
 	case "iam:policyarn":
-		attaches := strings.HasPrefix(p.action, "iam:Attach") || strings.HasPrefix(p.action, "iam:Detach")
-		return p.value("PolicyArn", attaches)
+		attachesOrDetaches := strings.HasPrefix(p.action, "iam:Attach") || strings.HasPrefix(p.action, "iam:Detach")
+		return p.value("PolicyArn", attachesOrDetaches)
 	case "iam:permissionsboundary":
 		return p.boundary()
 	case "sts:externalid":
 		return p.value("ExternalId", strings.HasPrefix(p.action, "sts:"))
 	case "sts:rolesessionname":
 		return p.value("RoleSessionName", strings.HasPrefix(p.action, "sts:"))
-	case "sts:durationseconds": // of MinIO
+	case "sts:durationseconds": // an extension of MinIO
 		return p.value("DurationSeconds", strings.HasPrefix(p.action, "sts:"))
 	}
-	prefix, key, _ := strings.Cut(name, "/")
+	prefix, tagKey, _ := strings.Cut(name, "/")
 	switch prefix {
 	case "aws:requesttag":
-		return tagValue(p.tags(), key)
+		return tagValue(p.tags(), tagKey)
 	case "aws:resourcetag", "iam:resourcetag":
-		return tagValue(p.c.state.tagsOf(p.arn), key)
+		return tagValue(p.c.state.tagsOf(p.arn), tagKey)
 	}
 	if name == "aws:tagkeys" {
 		return p.tagKeys()

@@ -69,7 +69,7 @@ func putInline(kind Kind) operation {
 		if err != nil {
 			return nil, err
 		}
-		document, err := c.document("PolicyDocument", maxInline[kind], authz.ParseIdentity)
+		document, err := c.readPolicy("PolicyDocument", maxInline[kind], authz.ParseIdentity)
 		if err != nil {
 			return nil, err
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
-// Authorize decides whether the caller may perform an action on a resource, for operations of other APIs. If resource
-// is "", r.Form determines it. alias is MinIO's name for the action, such as admin:CreateUser.
+// Authorize lets APIs other than IAM check that the caller may perform an action on a resource. An empty resource is
+// derived from the parameters in r.Form. alias is MinIO's name for the action, such as admin:CreateUser.
 func (s *Service) Authorize(ctx context.Context, r *Request, action, alias, resource string) (err error) {
 	c := &call{Request: r, Service: s, ctx: ctx, state: newState(), alias: alias}
 	// Only actions of IAM read its state, so that others, such as traces, also work while om does not respond.
@@ -58,13 +58,13 @@ func (c *call) authorize(action, resource string) error {
 func (c *call) question(action, resource string) *authz.Question {
 	return &authz.Question{
 		Caller: c.Caller.Owner, Principal: c.Caller.Principal, Action: action, MinIOAction: c.alias, ARN: resource,
-		OwnAccessKeys: c.ownKeys(action), ConditionKeys: parameters{c, action, resource}, Budget: &c.budget,
+		OwnAccessKeys: c.actsOnOwnUser(action), ConditionKeys: parameters{c, action, resource}, Budget: &c.budget,
 	}
 }
 
-// ownKeys reports whether the caller is a user who acts on its own record or credentials. A user who was created
+// actsOnOwnUser reports whether the caller is a user who acts on its own record or credentials. A user who was created
 // outside IAM needs no policy for that.
-func (c *call) ownKeys(action string) bool {
+func (c *call) actsOnOwnUser(action string) bool {
 	// The test below takes a missing UserName to mean the caller. That convention holds only in the IAM API, not in
 	// MinIO's admin API, and only for actions such as GetUser and CreateAccessKey.
 	if !c.viaIAMAPI || !aboutCaller(action) {
@@ -72,8 +72,8 @@ func (c *call) ownKeys(action string) bool {
 	}
 	name := c.Form.Get("UserName")
 	meansCaller := name == "" || name == c.Caller.User
-	// User is empty for root and for the sessions of roles.
-	return c.Caller.User != "" && meansCaller
+	callerIsUser := c.Caller.User != "" // as opposed to root or the session of a role
+	return callerIsUser && meansCaller
 }
 
 // aboutCaller reports whether an action is about the caller if the request names no user.

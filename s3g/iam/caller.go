@@ -288,8 +288,7 @@ func (s *State) principalOf(who *Identity) *authz.Principal {
 		principal.Limits = []authz.Limit{limit}
 	}
 
-	// A policy can refer to an identity by its present name, or by a permanent id. The latter is who.ID, except for
-	// users from the command "ozone s3", who are identified by name.
+	// A policy can refer to an identity by its present name, or by its permanent id.
 	byID := who.permanentID()
 	if who.Kind == User {
 		hasAccountARN := who.countsAsAccount() // some users can also be named as arn:aws:iam::NAME:root

@@ -122,7 +122,8 @@ func (d *Directory) refreshOrFail(ctx context.Context, query stateQuery) (*State
 
 	// If a refresh has failed during the wait for the lock, do not try again: the waiting requests would time out
 	// one after another. d.failure is never cleared, and gets a new pointer with each failure.
-	if failure := d.failure.Load(); failure != query.earlierFailure {
+	failure := d.failure.Load()
+	if isNewFailure := failure != query.earlierFailure; isNewFailure {
 		return query.cached, *failure
 	}
 

@@ -37,16 +37,16 @@ func createGroup(c *call) (fields, error) {
 	if err := c.dir.Update(c.ctx, func(tx *Tx) error { return tx.create(g) }); err != nil {
 		return nil, err
 	}
-	return fields{{"Group", g.shown(inFull)}}, nil
+	return fields{{"Group", g.responseFields(inFull)}}, nil
 }
 
 func getGroup(c *call, g *Identity) (fields, error) {
 	users := list{}
 	for _, u := range c.state.Members(g.Name) {
-		users = append(users, u.shown(asListed))
+		users = append(users, u.responseFields(asListed))
 	}
 	page, err := c.page("Users", users)
-	return append(fields{{"Group", g.shown(inFull)}}, page...), err
+	return append(fields{{"Group", g.responseFields(inFull)}}, page...), err
 }
 
 func addUserToGroup(c *call, tx *Tx, u *Identity) error {
@@ -76,7 +76,7 @@ func listGroupsForUser(c *call, u *Identity) (fields, error) {
 	groups := list{}
 	for _, name := range u.Groups {
 		if g := c.state.Identity(Group, name); g != nil {
-			groups = append(groups, g.shown(asListed))
+			groups = append(groups, g.responseFields(asListed))
 		}
 	}
 	return c.page("Groups", groups)

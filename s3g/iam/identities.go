@@ -13,8 +13,8 @@ import (
 
 // This file contains what users, groups and roles have in common.
 
-// nameOf returns the name of the user, group or role that the request names. Operations about the caller
-// need no UserName.
+// nameOf returns the request's parameter UserName, GroupName or RoleName, depending on kind. For some operations
+// (aboutCaller), UserName is optional, and defaults to the caller.
 func (c *call) nameOf(kind Kind) (string, error) {
 	name := c.Form.Get(kind.parameter())
 	omitsUser := name == "" && kind == User
@@ -101,7 +101,8 @@ func changes(kind Kind, f func(c *call, tx *Tx, i *Identity) error) operation {
 	}
 }
 
-// change changes the user, group or role that the request names.
+// change looks up the user, group or role that the request names, lets f edit it, and stores the result, all in one
+// transaction.
 func (c *call) change(kind Kind, f func(tx *Tx, i *Identity) error) error {
 	name, err := c.nameOf(kind)
 	if err != nil {
@@ -196,9 +197,9 @@ const (
 	asListed = false
 )
 
-// shown returns the fields of a user, group or role for a response. complete adds the fields that
+// responseFields returns the fields of a user, group or role for a response. complete adds the fields that
 // lists do not have.
-func (i *Identity) shown(complete bool) fields {
+func (i *Identity) responseFields(complete bool) fields {
 	title := i.Kind.title()
 	f := fields{
 		{"Path", i.Path}, {title + "Name", i.Name}, {title + "Id", i.ID}, {"Arn", i.ARN()}, {"CreateDate", i.Created},
@@ -234,7 +235,7 @@ func listIdentities(kind Kind) operation {
 			if !strings.HasPrefix(identity.Path, c.Form.Get("PathPrefix")) {
 				continue
 			}
-			item, err := c.shown(identity, asListed)
+			item, err := c.responseFields(identity, asListed)
 			if err != nil {
 				return nil, err
 			}

@@ -24,8 +24,7 @@ func providerName(address string) string {
 // createProvider registers an OpenID Connect identity provider.
 func createProvider(c *call) (fields, error) {
 	address := c.Form.Get("Url")
-	// webPath serves only to validate the URL. It also accepts http://, although the message asks for https://.
-	if _, isWebURL := webPath(address); !isWebURL || len(address) > maxProviderURL {
+	if _, isHTTPOrHTTPS := webPath(address); !isHTTPOrHTTPS || len(address) > maxProviderURL {
 		return nil, fail(http.StatusBadRequest, "InvalidInput",
 			"The URL of an identity provider begins with https:// and has no query.")
 	}
@@ -77,7 +76,7 @@ func getProvider(c *call) (fields, error) {
 	// AWS shows the URL without "https://". It allows neither HTTP nor a port, so such URLs are shown in full.
 	shown := p.URL
 	if strings.HasPrefix(p.URL, "https://") && !strings.Contains(p.Name, ":") {
-		shown = p.Name
+		shown = p.Name // the URL without "https://"
 	}
 	return fields{
 		{"Url", shown}, {"ClientIDList", p.ClientIDs}, {"ThumbprintList", p.Thumbprints}, {"CreateDate", p.Created},

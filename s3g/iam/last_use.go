@@ -123,15 +123,16 @@ func (tx *Tx) putUses(lastUseByKey map[string]time.Time) {
 	}
 }
 
-// userOfKey returns the user of the access key that ListAccessKeys shows with that id, and the key itself.
-func (s *State) userOfKey(id string) (*Identity, string) {
-	if u := s.userSigningWith(id); u != nil {
-		return u, id
+// userOfKey looks up an id from ListAccessKeys. It returns the key's owner, or nil, and the access key with which the
+// owner signs requests. Usually that access key is listedID itself.
+func (s *State) userOfKey(listedID string) (owner *Identity, accessKey string) {
+	if user := s.userSigningWith(listedID); user != nil {
+		return user, listedID
 	}
-	// A key that is the name of its user is shown with an id that is derived from the name.
-	for _, u := range s.identities {
-		if u.Kind == User && derivedID("AKIA", u.Name, keyLength) == id {
-			return u, u.Name
+	// Some users sign with their name as the access key. Such a key is listed under an id "AKIA..." made from the name.
+	for _, user := range s.identities {
+		if user.Kind == User && derivedID("AKIA", user.Name, keyLength) == listedID {
+			return user, user.Name
 		}
 	}
 	return nil, ""

@@ -49,9 +49,9 @@ func policySize(policy string) (n int) {
 	return n
 }
 
-// document validates the policy in a parameter of the request, and returns it exactly as the client sent it,
+// readPolicy validates the policy in a parameter of the request, and returns it exactly as the client sent it,
 // including any white space around it.
-func (c *call) document(parameter string, maxSize int, parse func([]byte) (*authz.Policy, error)) (string, error) {
+func (c *call) readPolicy(parameter string, maxSize int, parse func([]byte) (*authz.Policy, error)) (string, error) {
 	document := c.Form.Get(parameter)
 	if policySize(document) > maxSize {
 		return "", limitExceeded("PolicySize", maxSize)
@@ -138,8 +138,8 @@ func (p *Policy) add(document string, tx *Tx, asDefault bool) Version {
 
 func versionName(n int) string { return "v" + strconv.Itoa(n) }
 
-// shown returns the fields of a policy for a response.
-func (p *Policy) shown(s *State, complete bool) fields {
+// responseFields returns the fields of a policy for a response.
+func (p *Policy) responseFields(s *State, complete bool) fields {
 	attached := 0
 	boundaries := 0
 	for _, i := range s.identities {
@@ -181,7 +181,7 @@ func createPolicy(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	document, err := c.document("PolicyDocument", maxManaged, authz.ParseIdentity)
+	document, err := c.readPolicy("PolicyDocument", maxManaged, authz.ParseIdentity)
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +215,7 @@ func createPolicy(c *call) (fields, error) {
 		return nil, err
 	}
 	// A new policy is attached to nobody, so an empty state gives the right counts.
-	return fields{{"Policy", p.shown(newState(), inFull)}}, nil
+	return fields{{"Policy", p.responseFields(newState(), inFull)}}, nil
 }
 
 // policy returns the managed policy that the request names.
@@ -237,8 +237,8 @@ func withPolicy(f func(c *call, p *Policy) (fields, error)) operation {
 	}
 }
 
-// ownPolicy returns the managed policy that the request names, which must not be one of AWS.
-func (c *call) ownPolicy(s *State) (*Policy, error) {
+// editablePolicy returns the managed policy that the request names, which must not be one of AWS.
+func (c *call) editablePolicy(s *State) (*Policy, error) {
 	p, err := c.policy(s)
 	if err == nil && p.aws {
 		err = accessDenied("AWS managed policies cannot be changed.")
@@ -249,7 +249,7 @@ func (c *call) ownPolicy(s *State) (*Policy, error) {
 // changePolicy changes the managed policy that the request names.
 func (c *call) changePolicy(f func(tx *Tx, p *Policy) error) error {
 	return c.dir.Update(c.ctx, func(tx *Tx) error {
-		p, err := c.ownPolicy(tx.State)
+		p, err := c.editablePolicy(tx.State)
 		if err != nil {
 			return err
 		}
@@ -263,16 +263,16 @@ func (c *call) changePolicy(f func(tx *Tx, p *Policy) error) error {
 }
 
 func getPolicy(c *call, p *Policy) (fields, error) {
-	return fields{{"Policy", p.shown(c.state, inFull)}}, nil
+	return fields{{"Policy", p.responseFields(c.state, inFull)}}, nil
 }
 
 func listPolicies(c *call) (fields, error) {
 	var found []*Policy
 	scope := c.Form.Get("Scope")
-	if scope != "AWS" {
+	if wantsCustomPolicies := scope != "AWS"; wantsCustomPolicies {
 		found = slices.Collect(maps.Values(c.state.policies))
 	}
-	if scope != "Local" {
+	if wantsBuiltInPolicies := scope != "Local"; wantsBuiltInPolicies {
 		found = slices.AppendSeq(found, maps.Values(awsPolicies()))
 	}
 	slices.SortFunc(found, func(a, b *Policy) int { return cmp.Compare(a.ARN(), b.ARN()) })
@@ -283,7 +283,7 @@ func listPolicies(c *call) (fields, error) {
 			continue
 		}
 		if !onlyUsed || c.state.used(p.ARN()) {
-			items = append(items, p.shown(c.state, asListed))
+			items = append(items, p.responseFields(c.state, asListed))
 		}
 	}
 	return c.page("Policies", items)
@@ -301,7 +301,7 @@ func (s *State) used(arn string) bool {
 
 func deletePolicy(c *call) (fields, error) {
 	return nil, c.dir.Update(c.ctx, func(tx *Tx) error {
-		p, err := c.ownPolicy(tx.State)
+		p, err := c.editablePolicy(tx.State)
 		switch {
 		case err != nil:
 			return err
@@ -313,7 +313,7 @@ func deletePolicy(c *call) (fields, error) {
 }
 
 func createPolicyVersion(c *call) (fields, error) {
-	document, err := c.document("PolicyDocument", maxManaged, authz.ParseIdentity)
+	document, err := c.readPolicy("PolicyDocument", maxManaged, authz.ParseIdentity)
 	if err != nil {
 		return nil, err
 	}
@@ -387,6 +387,8 @@ func setDefaultPolicyVersion(c *call) (fields, error) {
 	})
 }
 
+// listEntitiesForPolicy lists the users, groups and roles that have p attached, or as their permissions boundary.
+// PolicyUsageFilter selects one of these two uses. Without that filter, both count.
 func listEntitiesForPolicy(c *call, p *Policy) (fields, error) {
 	result := fields{}
 	kindFilter := c.Form.Get("EntityFilter")
@@ -397,8 +399,8 @@ func listEntitiesForPolicy(c *call, p *Policy) (fields, error) {
 		items := list{}
 		for _, i := range c.state.All(kind) {
 			attached := usage != "PermissionsBoundary" && slices.Contains(i.Attached, p.ARN())
-			limits := usage != "PermissionsPolicy" && i.Boundary == p.ARN()
-			usesPolicy := attached || limits
+			isBoundary := usage != "PermissionsPolicy" && i.Boundary == p.ARN()
+			usesPolicy := attached || isBoundary
 			if kindWanted && usesPolicy {
 				items = append(items, fields{{title + "Name", i.Name}, {title + "Id", i.ID}})
 			}

@@ -93,9 +93,7 @@ func (s *Service) RecordSecrets(ctx context.Context) error {
 // recordClientSecret stores a hash (the "proof") of this gateway's client secret for single sign-on, if that
 // secret is newer than the recorded one.
 func (s *Service) recordClientSecret(tx *Tx) {
-	// The newest secret is either this gateway's or the recorded one. In the latter case, there is nothing to
-	// store.
-	newestHash, changedAt := s.newestClientSecret(tx.State)
+	newestHash, changedAt := s.newestClientSecret(tx.State) // this gateway's secret, or the recorded one
 	recordedHash := tx.marks[signOnMark].Proof
 	usesSignOn := s.cfg.SingleSignOn.ConfigURL != ""
 	if usesSignOn && !bytes.Equal(newestHash, recordedHash) {

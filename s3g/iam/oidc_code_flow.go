@@ -99,7 +99,7 @@ func (s *Service) SignInPages(ctx context.Context) ([]SignInPage, error) {
 			Provider: p.Name, Title: title, URL: provider.Endpoint().AuthURL, ClientID: clientID,
 			Scope: scope(doc.Scopes),
 		}
-		if p.signOn != nil {
+		if isFromGatewaySettings := p.signOn != nil; isFromGatewaySettings {
 			p.signOn.applyTo(&page)
 		}
 		pages = append(pages, page)

@@ -52,15 +52,15 @@ func newVerifier(now func() time.Time, direct http.RoundTripper) *verifier {
 }
 
 func checkRedirect(next *http.Request, earlier []*http.Request) error {
-	if len(earlier) >= maxRedirects || leavesTLS(earlier[0].URL.String(), next.URL.String()) {
+	if len(earlier) >= maxRedirects || downgradesToHTTP(earlier[0].URL.String(), next.URL.String()) {
 		return http.ErrUseLastResponse
 	}
 	return nil
 }
 
-// leavesTLS reports whether an HTTPS URL leads to an HTTP URL. An attacker on the network could then replace the keys
-// of the provider, or read passwords and the client secret.
-func leavesTLS(from, to string) bool {
+// downgradesToHTTP reports whether an HTTPS URL leads to an HTTP URL. An attacker on the network could then replace the
+// keys of the provider, or read passwords and the client secret.
+func downgradesToHTTP(from, to string) bool {
 	return strings.HasPrefix(strings.ToLower(from), "https:") && strings.HasPrefix(strings.ToLower(to), "http:")
 }
 
@@ -76,8 +76,9 @@ func expiredToken(at time.Time) error {
 // issuerAndAudience returns the issuer and the audience that a token names. They are not verified yet.
 func issuerAndAudience(token string) (issuer string, audience []string, err error) {
 	claims := jwt.MapClaims{}
+	// An oversized or unreadable token leaves claims empty, and is refused below. Other faults are left to verify.
 	if len(token) <= maxWebToken {
-		_, _, _ = jwt.NewParser().ParseUnverified(token, claims) // verify finds out what else is wrong with it
+		_, _, _ = jwt.NewParser().ParseUnverified(token, claims)
 	}
 	if iss, _ := claims.GetIssuer(); iss != "" {
 		audience, _ = claims.GetAudience()
@@ -133,7 +134,9 @@ func imitatesStandardClaim(claims map[string]any) bool {
 // discover returns the configuration that a provider publishes.
 func (v *verifier) discover(ctx context.Context, p *Provider) (*oidc.Provider, error) {
 	address := p.URL
-	if p.signOn != nil { // the document is at another address, but tokens must still have the issuer p.URL
+	if isForSingleSignOn := p.signOn != nil; isForSingleSignOn {
+		// The settings give the address of the configuration, which may differ from the issuer. Tokens must still have
+		// the issuer p.URL.
 		ctx = oidc.InsecureIssuerURLContext(ctx, p.URL)
 		address = strings.TrimSuffix(p.signOn.ConfigURL, discoveryPath)
 	}
@@ -150,7 +153,7 @@ func (v *verifier) discover(ctx context.Context, p *Provider) (*oidc.Provider, e
 			"Couldn't retrieve the configuration of the identity provider %s.", p.URL)}
 	}
 	for _, endpoint := range []string{document.Keys, provider.Endpoint().AuthURL, provider.Endpoint().TokenURL} {
-		if leavesTLS(address, endpoint) {
+		if downgradesToHTTP(address, endpoint) {
 			return nil, fail(http.StatusBadRequest, "IDPCommunicationError",
 				"The configuration of the identity provider %s names an endpoint without HTTPS.", p.URL)
 		}
@@ -234,10 +237,10 @@ var errFetching = errors.New("too many requests wait for the identity provider")
 
 // fetched holds the last response from a URL.
 type fetched struct {
-	turn    ticks.Mutex // held during a request
-	tried   time.Time
-	waiting atomic.Int32
-	last    atomic.Pointer[response]
+	fetchLock     ticks.Mutex // held during a request
+	lastAttemptAt time.Time
+	waiting       atomic.Int32
+	last          atomic.Pointer[response]
 }
 
 // response is what the provider has sent, or the error in its place.
@@ -282,19 +285,20 @@ func (f *fetcher) cacheEntry(url string) *fetched {
 	return entry
 }
 
-// refreshIfDue sends r and stores the response in entry, unless that has been tried within the last fetchEvery.
+// refreshIfDue sends the request r to an identity provider and caches the response in entry. It does nothing if the
+// last attempt was less than fetchEvery ago.
 //
-// One caller fetches while the others wait for it. If too many are waiting already, refreshIfDue does nothing, so that
-// requests do not pile up behind a provider that does not respond.
+// One caller fetches while the others wait for it. Beyond maxFetchWaits, callers return at once, so that requests do
+// not pile up behind a provider that does not respond.
 func (f *fetcher) refreshIfDue(entry *fetched, r *http.Request) {
 	if waiting := entry.waiting.Add(1); waiting <= maxFetchWaits {
-		entry.turn.Lock()
-		if now := f.now(); now.Sub(entry.tried) >= fetchEvery {
-			entry.tried = now
+		entry.fetchLock.Lock()
+		if now := f.now(); now.Sub(entry.lastAttemptAt) >= fetchEvery {
+			entry.lastAttemptAt = now
 			fallback := entry.last.Load() // stays in use for a while if the provider fails
 			entry.last.Store(fetch(r, f.next, now, fallback))
 		}
-		entry.turn.Unlock()
+		entry.fetchLock.Unlock()
 	}
 	entry.waiting.Add(-1)
 }

@@ -49,9 +49,10 @@ func isReadableName(name string) bool {
 // user name. No readableName has a colon.
 const unverifiedPrefix = "unverified:"
 
-// nameIn returns the name of a person in the claims of a token, or "".
+// nameIn returns a person's name from the claims of a token: the e-mail address if the identity provider has verified
+// it, or else the user name. It returns "" if neither is usable.
 func nameIn(claims map[string]any) string {
-	// isUnverified alone would accept an address about which the provider says nothing.
+	// The claim email_verified must be present, and must not say no.
 	isVerified := claims["email_verified"] != nil && !isUnverified(claims, "email")
 	if email, _ := claims["email"].(string); isVerified && isReadableName(email) {
 		return email

@@ -189,10 +189,10 @@ func (s *State) userARN(permanentID string) string {
 	return ""
 }
 
-// shown is Identity.shown with the present text of a role's trust policy.
-func (c *call) shown(i *Identity, complete bool) (fields, error) {
+// responseFields is Identity.responseFields with the present text of a role's trust policy.
+func (c *call) responseFields(i *Identity, complete bool) (fields, error) {
 	trust, err := c.dir.withPresentNames(c.ctx, []byte(i.Trust), i.Trusted, maxTrust-policySize(i.Trust))
 	present := *i
 	present.Trust = string(trust)
-	return present.shown(complete), err
+	return present.responseFields(complete), err
 }

@@ -37,15 +37,16 @@ type providerTrouble struct {
 	checked, refused    time.Time
 }
 
-// noteExchange records for the operator how the provider has answered the exchange of a sign-in code. A nil err clears
-// an earlier failure. The refusal of a wrong code is ignored, because anyone can send codes.
+// noteExchange records for the operator the outcome of exchanging a sign-in code for a token at the identity provider.
+// A nil err clears an earlier failure.
 func (t *providerTrouble) noteExchange(err error, now time.Time) {
 	if r, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		status := r.Response.StatusCode
 		// invalid_client and unauthorized_client mean that the gateway's client id or secret is wrong.
-		refusesGateway := status == http.StatusUnauthorized || strings.HasSuffix(r.ErrorCode, "_client")
-		if !refusesGateway && status < http.StatusInternalServerError {
-			return
+		hasBadClientCredentials := status == http.StatusUnauthorized || strings.HasSuffix(r.ErrorCode, "_client")
+		isProviderFailure := status >= http.StatusInternalServerError
+		if !hasBadClientCredentials && !isProviderFailure {
+			return // only the code was refused, which is no sign of trouble: anyone can send a wrong code
 		}
 	}
 	t.mu.Lock()

@@ -250,13 +250,14 @@ func numberBetween(text string, least, most int) (int, bool) {
 	return n, least <= n && n <= most
 }
 
-// pageOf returns the requested page of a list of n items. It calls item only for those on that page.
-func (c *call) pageOf(name string, n int, item func(i int) fields) (fields, error) {
+// pageOf returns the page of a list that the request's Marker and MaxItems select. The list has total items, and itemAt
+// is called only for those on the page.
+func (c *call) pageOf(listName string, total int, itemAt func(i int) fields) (fields, error) {
 	start := 0
 	limit := 100 // AWS's default
 	var ok bool
 	if v := c.Form.Get("Marker"); v != "" {
-		if start, ok = numberBetween(v, 1, n); !ok { // a marker is the index of the next item
+		if start, ok = numberBetween(v, 1, total); !ok { // a marker is the index of the next item
 			return nil, invalid("Invalid Marker.")
 		}
 	}
@@ -265,14 +266,14 @@ func (c *call) pageOf(name string, n int, item func(i int) fields) (fields, erro
 			return nil, invalid("MaxItems must be between 1 and 1000.")
 		}
 	}
-	end := min(start+limit, n)
+	end := min(start+limit, total)
 	items := list{}
 	marker := ""
 	for i := start; i < end; i++ {
-		items = append(items, item(i))
+		items = append(items, itemAt(i))
 	}
-	if end < n {
+	if end < total {
 		marker = strconv.Itoa(end)
 	}
-	return fields{{name, items}, {"IsTruncated", end < n}, {"Marker", marker}}, nil
+	return fields{{listName, items}, {"IsTruncated", end < total}, {"Marker", marker}}, nil
 }

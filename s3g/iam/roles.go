@@ -11,6 +11,8 @@ const (
 	maxRoleSession = 43200
 )
 
+// maxSession returns the parameter MaxSessionDuration of a role, in seconds. Its default of one hour is also the lowest
+// value allowed.
 func (c *call) maxSession() (int, error) {
 	v := c.Form.Get("MaxSessionDuration")
 	if v == "" {
@@ -38,20 +40,20 @@ func createRole(c *call) (fields, error) {
 	if err := c.dir.Update(c.ctx, func(tx *Tx) error { return tx.create(i) }); err != nil {
 		return nil, err
 	}
-	return fields{{"Role", i.shown(inFull)}}, nil
+	return fields{{"Role", i.responseFields(inFull)}}, nil
 }
 
 // readTrustPolicy validates and returns the trust policy in a parameter of the request. principalIDs maps the users and
 // roles that the policy names to their permanent ids, so that a later user with the same name is not trusted.
 func (c *call) readTrustPolicy(parameter string) (text string, principalIDs map[string]string, err error) {
-	text, err = c.document(parameter, maxTrust, authz.ParseTrust)
+	text, err = c.readPolicy(parameter, maxTrust, authz.ParseTrust)
 	if err != nil {
 		return text, nil, err
 	}
 
 	// With security turned off (open mode), callers may use names that belong to no user, and thus have no id.
 	if !c.Open {
-		policy := parseOrDenyAll(text, authz.ParseTrust) // c.document validates, but returns only the text
+		policy := parseOrDenyAll(text, authz.ParseTrust) // c.readPolicy validates, but returns only the text
 		if principalIDs, err = c.dir.Principals(c.ctx, policy); err != nil {
 			return text, nil, err
 		}
@@ -66,7 +68,7 @@ func (c *call) readTrustPolicy(parameter string) (text string, principalIDs map[
 }
 
 func getRole(c *call, i *Identity) (fields, error) {
-	role, err := c.shown(i, inFull)
+	role, err := c.responseFields(i, inFull)
 	return fields{{"Role", role}}, err
 }
 

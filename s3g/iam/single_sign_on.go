@@ -268,7 +268,8 @@ func (c *call) beginSignOn(provider *Provider) (fields, error) {
 	if err := c.readSessionPolicies(session); err != nil {
 		return nil, err
 	}
-	return c.issueCredentials(session, secondsLeft, selfSessionMax)
+	const maxSeconds = selfSessionMax // if the request chooses its own duration
+	return c.issueCredentials(session, secondsLeft, maxSeconds)
 }
 
 // checkSignOnRequest makes the checks that single sign-on needs beyond the verification of the identity token.

@@ -109,7 +109,8 @@ func (s *State) indexByGranteeID() map[string]*Identity {
 	return index
 }
 
-// remove removes the entity of a document.
+// remove forgets the policy, identity provider or identity that is stored under a document name of the form
+// "kind/name". Policies and providers are keyed by the name alone, and identities by the whole document name.
 func (s *State) remove(document string) {
 	kind, name, _ := strings.Cut(document, "/")
 	switch kind + "/" {

@@ -8,9 +8,10 @@ import (
 	"strings"
 )
 
-// tags returns the tags that the request sets. Those of a web identity are in its token.
+// tags returns the tags that the request sets. They come from the Tags parameter, unless the caller presents a web
+// identity token, which carries its own tags.
 func (c *call) tags() []Tag {
-	if c.web != nil {
+	if hasWebToken := c.web != nil; hasWebToken {
 		return c.web.tags
 	}
 	keys := c.listParameter("Tags", ".Key")

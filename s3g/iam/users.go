@@ -80,7 +80,7 @@ func createUser(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fields{{"User", u.shown(inFull)}}, nil
+	return fields{{"User", u.responseFields(inFull)}}, nil
 }
 
 // getUser returns the user that the request names, or else the caller.
@@ -95,7 +95,7 @@ func getUser(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fields{{"User", u.shown(inFull)}}, nil
+	return fields{{"User", u.responseFields(inFull)}}, nil
 }
 
 // Users returns the users, sorted by name.

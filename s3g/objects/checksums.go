@@ -72,7 +72,7 @@ func objectChecksums(h http.Header, kind string) ([]client.Checksum, error) {
 		if v == "" {
 			continue
 		}
-		if !payload.Valid(alg, withoutCount(v)) {
+		if !payload.Valid(alg, withoutPartCount(v)) {
 			return nil, s3err.InvalidRequest.Withf("Value for %s header is invalid.", strings.ToLower(name))
 		}
 		sums = append(sums, client.Checksum{Algorithm: alg, Value: v, Type: kind})
@@ -110,7 +110,7 @@ func prepareCompositeChecksum(options *client.CompleteOptions, upload *client.Up
 	options.Computed = &client.Checksum{Algorithm: algorithm, Type: request.Composite, Value: composite}
 
 	// A composite checksum may end with the number of parts, such as "-3", which is not compared.
-	if expected != nil && withoutCount(expected.Value) != withoutCount(composite) {
+	if expected != nil && withoutPartCount(expected.Value) != withoutPartCount(composite) {
 		return wrongChecksum(algorithm)
 	}
 	return nil
@@ -154,8 +154,8 @@ func wrongChecksum(algorithm string) error {
 	return s3err.BadDigest.Withf("The %s you specified did not match the calculated checksum.", algorithm)
 }
 
-// withoutCount removes the number of parts from a composite checksum. base64 has no dash.
-func withoutCount(value string) string {
+// withoutPartCount removes the number of parts from a composite checksum. base64 has no dash.
+func withoutPartCount(value string) string {
 	value, _, _ = strings.Cut(value, "-")
 	return value
 }
@@ -227,7 +227,7 @@ func crcOf(o *client.Object) string {
 func attributeChecksums(object *client.Object) *s3xml.Checksums {
 	doc := new(s3xml.Checksums)
 	for _, checksum := range object.Checksums {
-		doc.Set(checksum.Algorithm, withoutCount(checksum.Value))
+		doc.Set(checksum.Algorithm, withoutPartCount(checksum.Value))
 		doc.ChecksumType = checksum.Type
 	}
 	return doc

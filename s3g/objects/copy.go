@@ -228,10 +228,9 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, sourceRe
 // copyBySharing asks om to create a copy that shares the blocks of source, the version that was found under sourceRef.
 func (s *Service) copyBySharing(r *request.Request, sourceRef client.KeyRef, source *client.Object,
 	customerKey *encryption.CustomerKey, spec encryption.Spec, options client.CopyOptions) (client.Object, error) {
-	// om looks up sourceRef again. Make the copy fail if the source has been overwritten meanwhile.
+	// om looks up sourceRef again, and must fail if the source has been overwritten meanwhile. Otherwise a copy onto
+	// itself could bring old content back. Imported versions can share a generation, so compare ETag and date too.
 	options.SourceCondition.IfGeneration = source.Generation
-	// Imported versions can have the same generation, so demand the same content and date too. Naming the version
-	// instead would hide an overwrite, and a copy onto itself would then bring the old content back.
 	options.SourceCondition.IfMatch = []string{source.ETag} // copyVersion has checked the client's own If-Match
 	options.SourceCondition.IfModified = source.Modified
 
@@ -240,9 +239,10 @@ func (s *Service) copyBySharing(r *request.Request, sourceRef client.KeyRef, sou
 	if options.Encryption, err = s.rewrapped(r, source.Encryption, customerKey, spec); err != nil {
 		return client.Object{}, err
 	}
-	if options.Encryption != nil && source.Bucket.Versioning != "" {
-		// Even a version with the same content has another data key. This one fits only the blocks of source, so here
-		// the version has to be named.
+	isEncrypted := options.Encryption != nil
+	if isEncrypted && source.Bucket.Versioning != "" {
+		// Another version could meet the conditions above, but the data key would not fit its blocks. So ask for the
+		// source by its version id. That is done only here, because a lookup by id does not notice an overwrite.
 		sourceRef.VersionID = request.VersionName(source.VersionID)
 	}
 
@@ -265,24 +265,25 @@ func (s *Service) targetBucket(r *request.Request, on *request.Resource, src cli
 	return &b, err
 }
 
-// replaceRedirect gives a copy the website redirect in the request. As on AWS, it never gets that of
-// its source.
-func replaceRedirect(o *client.CopyOptions, from client.Meta) {
-	to := o.Meta.Headers[request.RedirectHeader]
-	neitherRedirects := to == "" && from.Headers[request.RedirectHeader] == ""
+// replaceRedirect makes sure that a copy gets the website redirect that the request specifies, or else none. As on AWS,
+// a copy never inherits the redirect of its source.
+func replaceRedirect(o *client.CopyOptions, source client.Meta) {
+	requested := o.Meta.Headers[request.RedirectHeader]
+	neitherRedirects := requested == "" && source.Headers[request.RedirectHeader] == ""
 	if o.ReplaceMetadata || neitherRedirects {
-		return
+		return // the copy inherits no metadata, or there is no redirect to set or remove
 	}
-	// om keeps or replaces the metadata as a whole, so it gets an edited copy of the source's.
+
+	// om cannot change a single header. So replace all the metadata with an edited copy of the source's.
 	headers := map[string]string{}
-	maps.Copy(headers, from.Headers)
-	if to == "" {
+	maps.Copy(headers, source.Headers)
+	if requested == "" {
 		delete(headers, request.RedirectHeader)
 	} else {
-		headers[request.RedirectHeader] = to
+		headers[request.RedirectHeader] = requested
 	}
 	o.ReplaceMetadata = true
-	o.Meta.Metadata = from.Metadata
+	o.Meta.Metadata = source.Metadata
 	o.Meta.Headers = headers
 }
 
@@ -310,18 +311,18 @@ func sharable(from *client.Object, spec encryption.Spec) bool {
 	return !needsMD5 || from.Encryption.Kind == sse.KindS3
 }
 
-// copiedChecksums computes the checksum that x-amz-checksum-algorithm specifies, if the source
-// does not have it for the whole object. It reads the source for that. It returns nil if the copy
-// keeps the checksums of the source.
-func (s *Service) copiedChecksums(r *request.Request, from *client.Object,
+// copiedChecksums returns new checksums for the copy of an object, or nil if the copy keeps those of its source. A new
+// checksum is needed if the request names an algorithm for which the source has no full-object checksum. Computing it
+// means reading the whole source.
+func (s *Service) copiedChecksums(r *request.Request, source *client.Object,
 	customer *encryption.CustomerKey) ([]client.Checksum, error) {
-	asked := payload.Algorithm(r.Header.Get("X-Amz-Checksum-Algorithm"))
-	has := slices.ContainsFunc(from.Checksums,
-		func(c client.Checksum) bool { return c.Algorithm == asked && c.Type != request.Composite })
-	if asked == "" || has {
+	algorithm := payload.Algorithm(r.Header.Get("X-Amz-Checksum-Algorithm"))
+	sourceHasIt := slices.ContainsFunc(source.Checksums,
+		func(c client.Checksum) bool { return c.Algorithm == algorithm && c.Type != request.Composite })
+	if algorithm == "" || sourceHasIt {
 		return nil, nil
 	}
-	digests, err := s.digestSource(r, from, customer, asked)
+	digests, err := s.digestSource(r, source, customer, algorithm)
 	return digests.Checksums, err
 }
 
@@ -381,7 +382,8 @@ func (s *Service) rewrapped(r *request.Request, e *client.Encryption, customer *
 	return &out, nil
 }
 
-// copyBytes writes the bytes of from as a new object.
+// copyBytes copies an object by reading its content and uploading it again under the request's key. customer is the
+// SSE-C key of the source, if it has one. spec says how to encrypt the copy.
 func (s *Service) copyBytes(r *request.Request, from *client.Object, customer *encryption.CustomerKey,
 	spec encryption.Spec, o client.CopyOptions) (client.Object, error) {
 	encrypter, err := s.Encryption.NewEncrypter(r.Context(), spec)

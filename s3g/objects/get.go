@@ -185,7 +185,8 @@ func setObjectHeaders(h http.Header, o *client.Object) {
 	}
 }
 
-// setTagsHeader sends the tags to a caller who asks as "mc mirror --preserve" does, and may read them.
+// setTagsHeader returns the object's tags in a header, if the caller asks for them and may read them.
+// "mc mirror --preserve" asks by sending "X-Amz-Tagging-Directive: ACCESS".
 func (s *Service) setTagsHeader(h http.Header, r *request.Request, on *request.Resource, o *client.Object) error {
 	if len(o.Meta.Tags) == 0 || r.Header.Get("X-Amz-Tagging-Directive") != "ACCESS" {
 		return nil

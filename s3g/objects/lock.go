@@ -12,15 +12,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// lookupInLockBucket is Lookup for operations that need object lock. As in om, a bucket without object lock is reported
-// even if the object is missing too.
+// lookupInLockBucket looks up an object for an operation that requires a bucket with object lock. If the bucket has no
+// object lock and the object is missing too, the error about the bucket wins, as it does in om.
 func (s *Service) lookupInLockBucket(r *request.Request, on *request.Resource) (client.Object, error) {
 	o, lookupErr := s.Access.Lookup(r, on)
 	if lookupErr != nil && !storage.Absent(lookupErr) {
 		return o, lookupErr
 	}
 	b := o.Bucket
-	if lookupErr != nil { // a missing object does not bring its bucket along
+	if lookupErr != nil { // the object is missing, so o.Bucket is not filled in
 		var err error
 		if b, err = s.Access.BucketOf(r, on); err != nil {
 			return o, err

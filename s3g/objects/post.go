@@ -44,6 +44,7 @@ func (s *Service) PostObject(w http.ResponseWriter, r *request.Request, on *requ
 		limits.MinSize = policy.MinSize
 		limits.MaxSize = min(limits.MaxSize, policy.MaxSize)
 	}
+	// From here on, the form is treated as the equivalent PUT request.
 	put, err := formRequest(r, f)
 	if err != nil {
 		return err

@@ -113,7 +113,7 @@ func selectView(r *request.Request, o *client.Object) (view, error) {
 		}
 		return partView(r, o, all)
 	}
-	if header == "" || !ifRange(r.Header, o) {
+	if header == "" || !ifRangeHolds(r.Header, o) {
 		return all, nil
 	}
 	s, ok, err := parseRange(header, o.Size)
@@ -155,8 +155,8 @@ func partView(r *request.Request, o *client.Object, whole view) (view, error) {
 	return v, nil
 }
 
-// ifRange reports whether Range applies: If-Range, if present, must name this version.
-func ifRange(h http.Header, o *client.Object) bool {
+// ifRangeHolds reports whether Range applies: If-Range, if present, must name this version.
+func ifRangeHolds(h http.Header, o *client.Object) bool {
 	v := h.Get("If-Range")
 	if v == "" {
 		return true

@@ -164,8 +164,9 @@ func (s *Service) allowRenameOfObject(r *request.Request, on *request.Resource, 
 	return s.Access.Decide(r, on, deletion)
 }
 
-// renameSource parses x-amz-rename-source, an escaped key. Some clients send /bucket/key, as for a
-// copy, and some bucket/key, which could also be a key.
+// renameSource returns the object that the header x-amz-rename-source names. The header should hold just an escaped
+// key, but some clients put the bucket in front. So in the bucket "photos", "photos/a.jpg" means the key "photos/a.jpg"
+// if that object exists, and otherwise "a.jpg".
 func (s *Service) renameSource(r *request.Request, on *request.Resource) (client.KeyRef, error) {
 	raw := r.Header.Get(renameSourceHeader)
 	src := r.CurrentRef()

@@ -93,8 +93,10 @@ func (cr *chunkReader) Read(p []byte) (int, error) {
 	return n, readError(err)
 }
 
-// nextChunk ends a chunk and starts another. Bytes are returned before the signature of their chunk
-// has been verified: if it is wrong, the body as a whole fails before its end.
+// nextChunk finishes the current chunk, if any, and reads the header of the next one.
+//
+// A chunk's signature can be verified only at the end of the chunk, when its bytes have already been passed on. That is
+// safe because a wrong signature makes the body end with an error instead of io.EOF.
 func (cr *chunkReader) nextChunk() error {
 	if cr.started {
 		if err := cr.endOfData(); err != nil {

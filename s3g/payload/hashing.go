@@ -75,9 +75,11 @@ func (d *digester) startLanes() {
 	}
 }
 
-// write adds p to all hashes. It computes the fast hashes itself. Each slow hash has a goroutine, called a lane, which
-// may read p after write has returned. So p is either pinned with hold or, if hold is nil, copied. write blocks if the
-// lanes fall behind.
+// write adds p to all hashes. Fast hashes are computed at once. Each slow hash runs in its own goroutine (a lane), and
+// write blocks only if the lanes fall behind.
+//
+// A lane may still need the bytes after write has returned. hold keeps p from being reused until release is called. If
+// hold is nil, the lanes get a copy of p.
 func (d *digester) write(p []byte, hold func() (release func())) {
 	for i := range d.sums {
 		if s := &d.sums[i]; !s.inLane {

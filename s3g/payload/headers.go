@@ -36,9 +36,9 @@ const (
 	trailerSuffix     = "-TRAILER"
 )
 
-// readClaims reads what the headers of r claim about the body: its size, encoding and digests. objectChecksums is for
-// CompleteMultipartUpload, whose x-amz-checksum-* headers describe the object and are ignored here.
-func readClaims(r *http.Request, objectChecksums bool) (claims, error) {
+// readClaims reads what the headers of r claim about the body: its size, encoding and digests. skipChecksumHeaders is
+// for CompleteMultipartUpload, whose x-amz-checksum-* headers describe the whole object instead of the body.
+func readClaims(r *http.Request, skipChecksumHeaders bool) (claims, error) {
 	c := claims{size: r.ContentLength}
 	steps := []func(*claims, *http.Request) error{
 		(*claims).readSHA256, (*claims).readSize, (*claims).readMD5, (*claims).readTrailer,
@@ -48,7 +48,7 @@ func readClaims(r *http.Request, objectChecksums bool) (claims, error) {
 			return c, err
 		}
 	}
-	if objectChecksums {
+	if skipChecksumHeaders {
 		return c, nil
 	}
 	if err := c.readChecksum(r); err != nil {
@@ -224,8 +224,8 @@ func HasDigest(h http.Header) bool {
 	return inTrailer || slices.ContainsFunc(checksums, func(a *algorithm) bool { return h.Get(a.header) != "" })
 }
 
-// ContentEncoding returns the Content-Encoding to store: without aws-chunked, which is only about
-// the request; "" if nothing is left.
+// ContentEncoding returns the Content-Encoding to store with an object. It drops aws-chunked, which only describes how
+// the request was sent: "aws-chunked, gzip" becomes "gzip".
 func ContentEncoding(h http.Header) string {
 	all := strings.Join(h["Content-Encoding"], ", ")
 	var keep []string

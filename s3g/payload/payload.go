@@ -226,9 +226,11 @@ func (b *Body) updateErr(readErr error) {
 // hashesInBackground reports whether the goroutines that hash a large body (the digester's "lanes") are running.
 func (b *Body) hashesInBackground() bool { return b.digests.lanes != nil }
 
-// fillPiece continues a read that has put n bytes into p, until p is full or has pieceSize bytes, or a read returns
-// nothing. It returns the total. TLS returns one record of 16 KiB at a time, and waking a hashing goroutine costs about
-// as much as hashing so few bytes.
+// fillPiece gathers small reads into a larger piece for hashing. TLS returns only 16 KiB at a time, and waking a
+// hashing goroutine costs about as much as hashing so few bytes.
+//
+// p already holds n bytes. Reading stops once p is full or holds pieceSize bytes, or when a read returns nothing. The
+// result includes the first n bytes.
 func (b *Body) fillPiece(p []byte, n int) (int, error) {
 	lastRead := n
 	for lastRead > 0 && n < min(len(p), pieceSize) {

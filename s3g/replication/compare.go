@@ -56,7 +56,8 @@ func (v *version) checkMetadataNames(remote s3client.Version) error {
 	// User metadata is among the "fixed" headers, which cannot change once a version is written.
 	for _, name := range v.FixedDifferences(remote) {
 		dashed := strings.ReplaceAll(name, "_", "-")
-		if remote.Fixed.Values(name) == nil && remote.Fixed.Values(dashed) != nil {
+		wasRenamed := remote.ImmutableHeaders.Values(name) == nil && remote.ImmutableHeaders.Values(dashed) != nil
+		if wasRenamed {
 			return refusal("the target has renamed the metadata " + name + " to " + dashed +
 				": use names without underscores, or a target that keeps them")
 		}
@@ -98,7 +99,7 @@ func (v *version) sameSizeAndEncryption(remote s3client.Version) bool {
 // chooses its own kind of encryption and may keep no checksums, and MinIO does not keep redirections.
 func (v *version) sameMetadata(remote s3client.Version) bool {
 	return !slices.ContainsFunc(v.FixedDifferences(remote), func(name string) bool {
-		dropped := name == "x-amz-website-redirect-location" && remote.Fixed.Get(name) == ""
+		dropped := name == "x-amz-website-redirect-location" && remote.ImmutableHeaders.Get(name) == ""
 		targetDecides := name == "checksum" || strings.EqualFold(name, s3client.EncryptionHeader)
 		return !dropped && !targetDecides
 	})
@@ -147,8 +148,10 @@ func (v *version) sendAttributes(ctx context.Context, remote s3client.Version) e
 		v.sendLegalHold(ctx, remote.LegalHold))
 }
 
-// sendTags replaces the tags at the target. During a scan of existing objects, it only compares the
-// tags and fails if they differ, because tags have no date to show which are newer.
+// sendTags makes the target's copy of the version have the same tags.
+//
+// If the version was found by a scan of existing objects (v.scanned), the target's tags may be the newer ones, and tags
+// have no date that would tell. So they are not overwritten, and a difference is an error.
 func (v *version) sendTags(ctx context.Context, remote s3client.Version) error {
 	if len(v.Tags) == 0 && !remote.Tagged {
 		return nil
@@ -181,15 +184,15 @@ func (v *version) sendRetention(ctx context.Context, remote s3client.Retention) 
 	return v.targetClient.SetRetention(ctx, v.Version, own, needsBypass)
 }
 
-// sendLegalHold sets the legal hold at the target. remote is the present value there: "ON", "OFF", or "" if it was
-// never set. During a scan of existing objects, sendLegalHold fails rather than replace a value, which may be the newer
-// one.
-func (v *version) sendLegalHold(ctx context.Context, remote string) error {
+// sendLegalHold copies the version's legal hold to the target. atTarget is the present value there. On either side, the
+// value is "ON", "OFF", or "" if it was never set.
+func (v *version) sendLegalHold(ctx context.Context, atTarget string) error {
 	switch {
-	case v.LegalHold == remote, v.LegalHold == "":
+	case v.LegalHold == atTarget, v.LegalHold == "":
 		return nil
-	case v.scanned && remote != "":
-		return refusal("the legal hold is " + remote + " at the target, which may be newer: set the right one here")
+	case v.scanned && atTarget != "":
+		// The version comes from a scan of existing objects, not from a fresh change, so either value may be the newer.
+		return refusal("the legal hold is " + atTarget + " at the target, which may be newer: set the right one here")
 	case v.scanned && !v.Held(): // "OFF" here means the same as no value at the target
 		return nil
 	}

@@ -228,12 +228,11 @@ func (s *sender) checkForOutage(ctx context.Context) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	// The target has answered with an error, but a response to HEAD has no body. A GET brings the explanation.
-	if s3client.Status(err) != 0 {
+	if targetHasAnswered := s3client.Status(err) != 0; targetHasAnswered {
+		// A response to HEAD has no body, so it takes a GET to learn the target's error message.
 		err = s.probe(ctx, http.MethodGet, url.Values{"max-keys": {"1"}})
 	}
-	// waitOutOutage probes for itself, and uses err only to describe the outage. So err may be nil, if the GET has
-	// worked.
+	// Keep probing until the target is up. err merely describes the outage, and is nil if the GET has worked.
 	s.waitOutOutage(ctx, began, err)
 }
 

@@ -28,15 +28,15 @@ const partsAtOnce = 4
 // describeObject returns the content and the properties of an object as a target should have them.
 func describeObject(o client.Object) s3client.Version {
 	v := s3client.Version{ETag: o.ETag, Size: o.Size, Marker: o.DeleteMarker, Tags: o.Meta.Tags,
-		Fixed: http.Header{"Content-Type": {request.DefaultContentType}}}
+		ImmutableHeaders: http.Header{"Content-Type": {request.DefaultContentType}}}
 	for name, value := range o.Meta.Headers {
-		v.Fixed.Set(name, request.HeaderValue(value))
+		v.ImmutableHeaders.Set(name, request.HeaderValue(value))
 	}
 	for name, value := range o.Meta.Metadata {
-		v.Fixed.Set("X-Amz-Meta-"+name, request.HeaderValue(value))
+		v.ImmutableHeaders.Set("X-Amz-Meta-"+name, request.HeaderValue(value))
 	}
-	if o.Encryption != nil { // with the target's own key
-		v.Fixed.Set(s3client.EncryptionHeader, o.Encryption.Algorithm)
+	if o.Encryption != nil { // name only the algorithm: the target encrypts its copy with a key of its own
+		v.ImmutableHeaders.Set(s3client.EncryptionHeader, o.Encryption.Algorithm)
 	}
 	if o.Retention != nil {
 		v.Retention = s3client.Retention{Mode: o.Retention.Mode, Until: o.Retention.Until}
@@ -74,8 +74,10 @@ func (v *version) upload(ctx context.Context) error {
 	})
 }
 
-// parts returns the parts in which the version is sent, none for a single PUT. The original parts are used
-// if possible, so that the copy gets the same ETag. Parts that were appended can be too small for that.
+// parts returns the parts in which to upload the version to the target, or nil for a single PUT.
+//
+// It prefers the stored parts, because they give the copy the same ETag. But an object that grew by appends may have
+// parts that are too small for S3. Such an object is split anew, and only if it is too large for one PUT.
 func (v *version) parts(stored []client.Part) []client.Part {
 	small := func(p client.Part) bool { return p.Size < minPart }
 	// S3 allows only the last part to be smaller than minPart.
@@ -101,7 +103,9 @@ func (v *version) equalParts(size int64) (parts []client.Part) {
 // which depends on the parts.
 func (v *version) uploadMultipart(ctx context.Context, parts []client.Part) error {
 	err := v.copyParts(ctx, parts)
-	if minio.ToErrorResponse(err).Code != "InvalidPart" || v.ID != "" {
+	partsWereRefused := minio.ToErrorResponse(err).Code == "InvalidPart"
+	mustKeepETag := v.ID != ""
+	if !partsWereRefused || mustKeepETag {
 		return err
 	}
 	bySize := func(a, b client.Part) int { return cmp.Compare(a.Size, b.Size) }
@@ -199,7 +203,7 @@ func (v *version) read(ctx context.Context, offset, n int64, use func(io.Reader)
 	}
 	defer release()
 	ctx, cancel := context.WithCancel(ctx)
-	content, err := v.Encryption.Read(ctx, v.stored, nil, offset, n)
+	content, err := v.Encryption.Read(ctx, v.stored, nil /* SSE-C key */, offset, n)
 	if err != nil {
 		cancel()
 		return err

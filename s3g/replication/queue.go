@@ -221,7 +221,7 @@ func (q *queue) fetch(ctx context.Context, wantFailed bool, position []byte) ([]
 	if err := q.updateTarget(&target); err != nil { // connects if necessary
 		return nil, err
 	}
-	// A disabled target is not watched. Enabling it makes updateTarget fail, so that a new queue starts and gets here.
+	// Deciding once is enough: when a target is enabled or disabled, its queue is replaced by a new one.
 	if !wasConnected && target.Enabled {
 		q.workers.Go(func() { q.watchTarget(ctx) })
 	}

@@ -76,7 +76,8 @@ func stopInactiveWorkers(stopByJob map[string]context.CancelFunc, active []clien
 	}
 }
 
-// serve sends to a target whenever this gateway has the lease, until ctx ends.
+// serve replicates to a target until ctx ends. Only one gateway at a time may do so: the holder of the lease on the
+// target's job. After losing the lease, serve pauses and then competes for it again.
 func (s *Service) serve(ctx context.Context, t client.Target) {
 	for {
 		q := &queue{sender: &sender{Service: s}}

@@ -186,7 +186,7 @@ func (r *rule) hasValidFilter() bool {
 	if f == nil {
 		return true
 	}
-	if r.Prefix != nil { // the first form of rules has a prefix instead of a filter
+	if r.Prefix != nil { // S3's legacy Prefix element cannot be combined with a Filter
 		return false
 	}
 	andHasPrefix := f.And != nil && f.And.Prefix != ""

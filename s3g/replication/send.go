@@ -162,8 +162,8 @@ func (v *version) checkTargetKeepsKeyName(ctx context.Context) error {
 	return nil
 }
 
-// sendObject brings the target's copy of this version up to date, and returns the number of bytes sent. Only newly
-// written content is sent without a look at what the target has.
+// sendObject brings the target's copy of this version up to date, and returns the number of bytes sent. Newly written
+// content is simply sent. For any other change, such as new tags, it first asks what the target already has.
 func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent int64, err error) {
 	// Some targets read the key "/a" as "a", and would overwrite the wrong object.
 	if err := v.checkTargetKeepsKeyName(ctx); err != nil {
@@ -208,8 +208,8 @@ func (v *version) reconcileWithTarget(ctx context.Context, change client.Unsent)
 	return v.sendContent(ctx) // the target's object is older
 }
 
-// sendContent copies the version to the target, and returns the number of bytes sent. A refusal is no error if the
-// target already has the copy.
+// sendContent uploads the version to the target, and returns the number of bytes sent. If the target refuses the upload
+// but already has a copy under the same version id, only the attributes of that copy are updated.
 func (v *version) sendContent(ctx context.Context) (sent int64, _ error) {
 	copyErr := v.upload(ctx)
 	if copyErr == nil {

@@ -36,7 +36,7 @@ type verifier struct {
 	target       client.Target
 	targetClient *s3client.Client
 	lifecycle    *expiration.Config
-	patience     time.Duration
+	gracePeriod  time.Duration
 	checks       *errgroup.Group
 	reading      ticks.Mutex // held while content of the source is read, which needs large buffers
 }
@@ -48,7 +48,7 @@ type verifier struct {
 // Clients may write to either bucket meanwhile. So a difference is reported only if it outlasts gracePeriod.
 func Verify(ctx context.Context, source Source, target client.Target, trusted *x509.CertPool,
 	gracePeriod time.Duration) error {
-	v := &verifier{source: source, target: target, patience: gracePeriod, lifecycle: &expiration.Config{}}
+	v := &verifier{source: source, target: target, gracePeriod: gracePeriod, lifecycle: &expiration.Config{}}
 
 	// Deletions by lifecycle rules are not replicated, so the rules are needed to excuse some differences.
 	doc, err := source.GetBucketDocument(ctx, target.Source, client.DocumentLifecycle, anyOwner)
@@ -85,7 +85,8 @@ func (v *verifier) walkSource(ctx context.Context) error {
 		}
 		for _, o := range list.Versions {
 			isCurrentObject := o.Latest && !o.DeleteMarker
-			if v.target.Versions || isCurrentObject {
+			replicatesAllVersions := v.target.Versions
+			if replicatesAllVersions || isCurrentObject {
 				v.startCheck(ctx, v.checkCopy, o.Key, o.VersionID)
 			}
 		}
@@ -115,7 +116,7 @@ func (v *verifier) walkTarget(ctx context.Context) error {
 	return ctx.Err() // minio-go ends a canceled listing without an error
 }
 
-// startCheck checks a version in the background. A failed check is repeated for the time v.patience, because clients
+// startCheck checks a version in the background. A failed check is repeated for v.gracePeriod, because clients
 // may be writing meanwhile.
 func (v *verifier) startCheck(ctx context.Context, check func(context.Context, client.KeyRef) error, key, id string) {
 	ref := client.KeyRef{BucketRef: v.target.Source, Key: key}
@@ -129,7 +130,7 @@ func (v *verifier) startCheck(ctx context.Context, check func(context.Context, c
 			if err == nil || v.changedDuringVerify(ctx, ref) {
 				return nil
 			}
-			if time.Since(began) >= v.patience || !ticks.Sleep(ctx, 250*time.Millisecond) {
+			if time.Since(began) >= v.gracePeriod || !ticks.Sleep(ctx, 250*time.Millisecond) {
 				return fmt.Errorf("%q, version %s: %w", key, cmp.Or(id, "null"), err)
 			}
 		}

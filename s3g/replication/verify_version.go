@@ -90,7 +90,8 @@ func (v *verifier) checkCopyOfMarker(ctx context.Context, ref client.KeyRef, mar
 
 // mayBeLifecycleMarker reports whether a version is a delete marker that a lifecycle rule of the source may have added.
 func (v *verifier) mayBeLifecycleMarker(key string, o *client.Object) bool {
-	if !o.DeleteMarker || o.Imported {
+	isLocalMarker := o.DeleteMarker && !o.Imported // an imported marker was added by another store
+	if !isLocalMarker {
 		return false
 	}
 	// We do not know the object that the marker hides, so assume one that is likely to expire. Its zero date makes it
@@ -180,7 +181,8 @@ func (v *verifier) checkKeyIsDeleted(ctx context.Context, marker client.KeyRef) 
 // therefore be gone from the target too.
 //
 // The target may keep such a version in two cases: its rule does not replicate deletions, or a lifecycle rule has
-// expired the version at the source. Expirations are never replicated.
+// expired the version at the source. Expirations are never replicated. The caller must have ruled out those that do not
+// depend on tags.
 func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 	sendsKeyDeletions, sendsVersionDeletions := v.target.SendsDeletions(ref.Key)
 	replicatesDeletions := sendsKeyDeletions
@@ -200,11 +202,9 @@ func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 		return err
 	}
 
-	// Only an expiration can excuse the version now. The caller has tested for that, but without the version's tags,
-	// which listings omit and lifecycle rules can filter by. A delete marker has no tags, so the caller's test stands.
-	// An object is tested again with its tags.
+	// The version exists only at the target. See whether a lifecycle rule that filters by tags has expired it.
 	if remote.Marker {
-		return errSurplus
+		return errSurplus // a delete marker has no tags
 	}
 	if remote, err = v.withTags(ctx, remote); err != nil {
 		return err

@@ -69,7 +69,7 @@ func storedHeaders(h http.Header) (map[string]string, error) {
 			put(name, strings.Join(v, ", "))
 		}
 	}
-	if h["Content-Encoding"] != nil {
+	if h["Content-Encoding"] != nil { // stored without aws-chunked, which describes only the upload
 		put("Content-Encoding", payload.ContentEncoding(h))
 	}
 	if to := h.Get(RedirectHeader); to != "" {

@@ -42,7 +42,7 @@ func TagsFromHeader(h http.Header) (map[string]string, error) {
 				"UTF-8 then URLEncoded URL query parameters without tag name duplicates.")
 		}
 		if len(tags) == MaxTags {
-			return nil, s3err.InvalidTag.With(TooManyTags) // in the header; in a document it is BadRequest
+			return nil, s3err.InvalidTag.With(TooManyTags) // too many tags in an XML body give BadRequest instead
 		}
 		if err := addTag(tags, k, v); err != nil {
 			return nil, err

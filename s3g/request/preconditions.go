@@ -139,8 +139,9 @@ func epochIfZero(t time.Time) time.Time {
 	return t
 }
 
-// Etags splits lists of entity tags and removes quotes and the W/ of weak ones. The result is nil
-// only without headers: a header without any tag is still a condition.
+// Etags returns the bare entity tags in the values of a header such as If-Match: `"a", W/"b"` gives a and b.
+// It returns nil if the header is absent. An empty header still counts as a condition, and gives an empty, non-nil
+// slice.
 func Etags(headers []string) []string {
 	if headers == nil {
 		return nil

@@ -115,7 +115,8 @@ func SetNewVersionHeader(h http.Header, o *client.Object) {
 // requests for tags always mean the marker itself.
 func MarkerError(r *Request, o *client.Object) error {
 	e := s3err.NoSuchKey.WithField("Key", r.Key)
-	if r.Query.Get("versionId") != "" || r.Target.Sub == "tagging" {
+	addressesMarker := r.Query.Get("versionId") != "" || r.Target.Sub == "tagging"
+	if addressesMarker {
 		e = s3err.MethodNotAllowed.WithField("Method", r.Method).WithField("ResourceType", "DeleteMarker").
 			WithHeader("Allow", http.MethodDelete).
 			WithHeader("Last-Modified", o.Modified.UTC().Format(http.TimeFormat))

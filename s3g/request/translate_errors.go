@@ -182,7 +182,8 @@ func WriteError(w http.ResponseWriter, r *Request, err error) {
 // can be very long.
 const maxQuote = 4 << 10
 
-// withShortenedValues shortens the values in e that come from the request.
+// withShortenedValues returns a copy of e with an overlong message or field cut short. Both can quote the request, and
+// so can be very long.
 func withShortenedValues(e *s3err.Error) *s3err.Error {
 	out := e.With(shorten(e.Message))
 	out.Fields = slices.Clone(e.Fields)

@@ -8,8 +8,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
 
-// VirtualBucket returns the bucket in a host name: the part before the longest matching domain,
-// "" if there is none. ctx is that of the request: at the console's own address, no host name is a bucket.
+// VirtualBucket returns the bucket that a host name addresses, or "". With the domain "example.com", the host
+// "photos.example.com" gives "photos". If several domains match, the longest wins.
+//
+// ctx must be the request's context. It tells whether the request came to the web console's address, where host names
+// never address buckets.
 func VirtualBucket(ctx context.Context, host string, domains []string) string {
 	if frontend.AtConsoleAddress(ctx) {
 		return ""

@@ -22,17 +22,17 @@ func (v Version) SameContent(other Version) bool {
 // The replica may have a content type, an encryption or a checksum that v lacks, because stores add them by default.
 func (v Version) FixedDifferences(replica Version) (names []string) {
 	headersOfBoth := http.Header{}
-	maps.Copy(headersOfBoth, replica.Fixed)
-	maps.Copy(headersOfBoth, v.Fixed)
+	maps.Copy(headersOfBoth, replica.ImmutableHeaders)
+	maps.Copy(headersOfBoth, v.ImmutableHeaders)
 	for _, name := range slices.Sorted(maps.Keys(headersOfBoth)) {
 		if name == encryptionContext {
 			continue // cannot be compared: Mini Ozone, for one, accepts this header but does not return it
 		}
 		hasDefault := name == "Content-Type" || strings.HasPrefix(name, EncryptionHeader)
-		if hasDefault && v.Fixed[name] == nil {
+		if hasDefault && v.ImmutableHeaders[name] == nil {
 			continue // added by the replica's store
 		}
-		if normalizedValue(v.Fixed, name) != normalizedValue(replica.Fixed, name) {
+		if normalizedValue(v.ImmutableHeaders, name) != normalizedValue(replica.ImmutableHeaders, name) {
 			names = append(names, strings.ToLower(name))
 		}
 	}

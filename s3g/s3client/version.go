@@ -27,9 +27,9 @@ type Version struct {
 	Marker      bool
 
 	// These fields can only be set when the version is written.
-	Fixed        http.Header // the user's metadata, standard headers and the encryption
-	Checksum     Checksum
-	StorageClass string // for a write only; "": the default of the store
+	ImmutableHeaders http.Header // the user's metadata, standard headers and the encryption
+	Checksum         Checksum
+	StorageClass     string // for a write only; "": the default of the store
 
 	// These fields can change.
 	Tags      map[string]string
@@ -60,7 +60,7 @@ func (r Retention) At(now time.Time) Retention {
 	return r
 }
 
-// EncryptionHeader names the kind of encryption in Version.Fixed.
+// EncryptionHeader names the kind of encryption in Version.ImmutableHeaders.
 const EncryptionHeader = "X-Amz-Server-Side-Encryption"
 
 const (
@@ -78,7 +78,7 @@ var fixedHeaders = []string{
 }
 
 // Encrypted reports whether the store encrypts the version with a key of its own.
-func (v Version) Encrypted() bool { return v.Fixed.Get(EncryptionHeader) != "" }
+func (v Version) Encrypted() bool { return v.ImmutableHeaders.Get(EncryptionHeader) != "" }
 
 // Held reports whether the version has a legal hold.
 func (v Version) Held() bool { return v.LegalHold == "ON" }
@@ -96,26 +96,28 @@ func (v Version) Request(method, document string) Request {
 		r.Query.Set(document, "")
 	}
 	if method == http.MethodGet || method == http.MethodHead {
-		// Otherwise MinIO asks its own targets, such as this store, for what it lacks.
+		// Make MinIO answer from its own data. It would otherwise forward a read of a missing object to its replication
+		// targets, which may include this very store.
 		r.Header.Set("X-Minio-Source-Proxy-Request", "false")
 	}
 	return r
 }
 
-// DescribedBy returns what the response to a GET or HEAD says about the version. The response has no tags.
+// DescribedBy returns the version with the properties from h, the headers of a response to GET or HEAD. Only the
+// bucket, key and id are kept from v. The headers say whether there are tags, but not which; see Client.ReadTags.
 func (v Version) DescribedBy(h http.Header) Version {
 	v = Version{
-		Bucket: v.Bucket, Key: v.Key, ID: v.ID, ETag: strings.Trim(h.Get("Etag"), `"`), Fixed: http.Header{},
+		Bucket: v.Bucket, Key: v.Key, ID: v.ID, ETag: strings.Trim(h.Get("Etag"), `"`), ImmutableHeaders: http.Header{},
 		Tagged: cmp.Or(h.Get("X-Amz-Tagging-Count"), "0") != "0", LegalHold: h.Get(legalHold),
 		Replica: h.Get("X-Amz-Replication-Status") == "REPLICA",
 	}
 	v.Size, _ = strconv.ParseInt(h.Get("Content-Length"), 10, 64) // zero if the header is missing
 	v.Date, _ = http.ParseTime(h.Get("Last-Modified"))
-	// Fixed holds the headers that are set when a version is written and never change.
+	// ImmutableHeaders are set when a version is written and never change.
 	for name, values := range h {
 		isFixedHeader := slices.Contains(fixedHeaders, name) && values[0] != ""
 		if strings.HasPrefix(name, "X-Amz-Meta-") || isFixedHeader {
-			v.Fixed.Set(name, strings.Join(values, ","))
+			v.ImmutableHeaders.Set(name, strings.Join(values, ","))
 		}
 	}
 	for _, algorithm := range payload.Algorithms() {
@@ -130,7 +132,7 @@ func (v Version) DescribedBy(h http.Header) Version {
 	return v
 }
 
-// Head returns what the store has with the key and the id of v, without its tags.
+// Head fetches the metadata, except for the tags, of the version that has v's key and version id.
 func (s *Client) Head(ctx context.Context, v Version) (Version, error) {
 	r := v.Request(http.MethodHead, "")
 	// Replication does not ask for the checksum: with SSE-KMS, AWS would then demand the permission to decrypt.

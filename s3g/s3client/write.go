@@ -83,7 +83,7 @@ func (s *Client) datedRequest(v Version, method, document string) Request {
 
 // addProperties adds the content headers, metadata, storage class, locks and tags of v to the headers of a write.
 func (v Version) addProperties(h http.Header) {
-	maps.Copy(h, v.Fixed)
+	maps.Copy(h, v.ImmutableHeaders)
 	if v.StorageClass != "" {
 		h.Set("X-Amz-Storage-Class", v.StorageClass)
 	}

@@ -56,7 +56,7 @@ const maxList = 1000
 // List is a list that contains at most 1000 elements, as on AWS.
 type List[T any] []T
 
-// UnmarshalXML implements xml.Unmarshaler. The decoder calls it for each element.
+// UnmarshalXML appends one element to the list, unless the list is full. The decoder calls it once for each element.
 func (l *List[T]) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 	if len(*l) == maxList {
 		return errors.New("a list is too long")
@@ -194,13 +194,13 @@ func (g *guard) consumeFalse() bool {
 }
 
 // start checks a start tag against the schema and the limits, and enters its element.
-func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
-	s := g.rootSchema
-	switch n := len(g.path); {
-	case n == maxDepth:
+func (g *guard) start(tag xml.StartElement) (_ xml.Token, err error) {
+	elementSchema := g.rootSchema
+	switch depth := len(g.path); {
+	case depth == maxDepth:
 		err = errors.New("nested too deep")
-	case n > 0: // the parent decides whether it can have this child
-		s, err = g.path[n-1].beginChild(t.Name.Local)
+	case depth > 0: // the parent decides whether it can have this child
+		elementSchema, err = g.path[depth-1].beginChild(tag.Name.Local)
 	case g.sawRoot:
 		err = errors.New("second root element")
 	}
@@ -208,12 +208,12 @@ func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
 		return nil, err
 	}
 	// An empty element takes a few bytes in the document, but a whole struct in memory.
-	g.budget -= s.decodedBytes
+	g.budget -= elementSchema.decodedBytes
 	if g.budget < 0 {
 		return nil, errors.New("too many empty elements")
 	}
 	g.sawRoot = true
-	g.path = append(g.path, element{schema: s})
-	t.Name.Space = Namespace // clients may leave it out
-	return t, nil
+	g.path = append(g.path, element{schema: elementSchema})
+	tag.Name.Space = Namespace // clients may leave it out
+	return tag, nil
 }

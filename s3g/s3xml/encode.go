@@ -18,7 +18,7 @@ import (
 // declaration. It panics for unsupported types, which the tests of this package detect.
 func Marshal(v any) []byte { return Append(make([]byte, 0, 1024), v) }
 
-// Append appends the result of Marshal to b.
+// Append appends the struct v to b as a complete XML document. v's XMLName field names the root element.
 func Append(b []byte, v any) []byte {
 	b = append(b, xml.Header...)
 	rv := reflect.Indirect(reflect.ValueOf(v))
@@ -28,9 +28,9 @@ func Append(b []byte, v any) []byte {
 	}
 	b = append(b, '<')
 	b = append(b, p.root...)
-	if p.space != "" {
+	if p.namespace != "" {
 		b = append(b, ` xmlns="`...)
-		b = append(b, p.space...)
+		b = append(b, p.namespace...)
 		b = append(b, '"')
 	}
 	b = append(b, '>')
@@ -76,9 +76,9 @@ type appender interface{ appendTo(b []byte) []byte }
 
 // plan describes how to write a struct type.
 type plan struct {
-	root, space string // from XMLName
-	fields      []field
-	appender    bool // pointers to the struct implement appender
+	root, namespace string // from XMLName
+	fields          []field
+	appender        bool // pointers to the struct implement appender
 }
 
 // field is a struct field: an element, a list of elements (inside outer, for `Outer>Inner` tags),
@@ -121,7 +121,7 @@ func (p *plan) add(i int, f reflect.StructField) {
 			space = ""
 			local = name
 		}
-		p.space = space
+		p.namespace = space
 		p.root = local
 	case f.Anonymous:
 		p.fields = append(p.fields, field{index: i, embedded: planOf(f.Type)})

@@ -41,7 +41,7 @@ func escape(s string) (size int, escaped string) {
 			return size, replacement
 		}
 		return size, ""
-	case c > '>', c == '\t', c == '\n':
+	case c > '>', c == '\t', c == '\n': // no ASCII character above '>' needs escaping
 		return 1, ""
 	case c == '&':
 		return 1, "&amp;"
@@ -53,7 +53,7 @@ func escape(s string) (size int, escaped string) {
 		return 1, "&quot;"
 	case c == '\r': // parsers would turn a literal one into a line feed
 		return 1, "&#xd;"
-	case c < ' ':
+	case c < ' ': // XML 1.0 forbids the other control characters, even when escaped
 		return 1, replacement
 	}
 	return 1, ""

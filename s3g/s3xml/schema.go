@@ -49,8 +49,8 @@ func documentSchema(t reflect.Type) *schema {
 	return s.(*schema)
 }
 
-// schemaOf returns the schema of the elements that a field of type t holds. A struct without fields is open, which
-// means that it accepts any content, because only its presence counts.
+// schemaOf returns the schema of the elements that a field of type t holds. A struct without fields allows any content,
+// because only the element's presence counts.
 func schemaOf(t reflect.Type) *schema {
 	// The field's own type decides whether the XML element may be repeated: only a slice can hold several.
 	once := t.Kind() != reflect.Slice

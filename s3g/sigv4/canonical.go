@@ -15,7 +15,8 @@ type dialect struct {
 	keepsValueOrder bool // parameters with the same name are not sorted by value, as in minio-go
 }
 
-// canonicalRequest returns the text whose hash is signed.
+// canonicalRequest returns the "canonical request" of Signature Version 4: the text whose hash is signed. Clients
+// differ slightly in how they build it, and d selects the variant.
 func (a Auth) canonicalRequest(r *http.Request, path string, d dialect) string {
 	var b strings.Builder
 	b.Grow(384) // enough for most requests
@@ -23,7 +24,8 @@ func (a Auth) canonicalRequest(r *http.Request, path string, d dialect) string {
 	b.WriteByte('\n')
 	b.WriteString(path)
 	b.WriteByte('\n')
-	writeQuery(&b, r.URL.RawQuery, a.Kind == QueryV4, d.keepsValueOrder)
+	isPresigned := a.Kind == QueryV4
+	writeQuery(&b, r.URL.RawQuery, isPresigned, d.keepsValueOrder)
 	b.WriteByte('\n')
 	for _, name := range a.SignedHeaders {
 		name = strings.ToLower(name)
@@ -39,8 +41,8 @@ func (a Auth) canonicalRequest(r *http.Request, path string, d dialect) string {
 	return b.String()
 }
 
-// writeHeader writes the values of a header as they are signed: trimmed, with single spaces,
-// joined by commas. net/http stores some headers elsewhere.
+// writeHeader writes the values of a header as they are signed: trimmed, with single spaces, and joined by commas.
+// net/http keeps Host, Content-Length and Transfer-Encoding in fields of the request, so r.Header may lack them.
 func writeHeader(b *strings.Builder, r *http.Request, name string, keepTabs bool) {
 	values := r.Header.Values(name)
 	switch {
@@ -61,7 +63,8 @@ func writeHeader(b *strings.Builder, r *http.Request, name string, keepTabs bool
 	}
 }
 
-// writeTrimmed writes v without white space at its ends, and with one space for each run of spaces.
+// writeTrimmed writes a header value in the form that is signed: without white space at its ends, and with each run of
+// spaces collapsed into one. Tabs inside the value count as spaces, unless keepTabs is set.
 func writeTrimmed(b *strings.Builder, v string, keepTabs bool) {
 	space := false // the previous byte was a space
 	for _, c := range []byte(strings.Trim(v, " \t")) {
@@ -90,7 +93,8 @@ func pathForms(u *url.URL) []string {
 	return []string{canonical, sent}
 }
 
-// writeQuery writes the query as it is signed: parameters sorted, and escaped as AWS documents.
+// writeQuery writes the query as it is signed: sorted by name, and escaped as AWS documents. The values of a repeated
+// name are sorted too, so "a=2&a=1" becomes "a=1&a=2", unless keepValueOrder is set.
 func writeQuery(b *strings.Builder, raw string, presigned, keepValueOrder bool) {
 	if raw == "" {
 		return

@@ -32,15 +32,17 @@ func (c *ChunkSigner) Trailer(sum []byte, signature string) error {
 	return c.check("AWS4-HMAC-SHA256-TRAILER", hex.EncodeToString(sum), signature)
 }
 
-// check verifies the next signature of the chain, which covers the previous signature and the hashes.
-func (c *ChunkSigner) check(kind, hashes, signature string) error {
-	s := kind + "\n" + c.auth.Date.Format(longFormat) + "\n" + c.auth.Scope.String() + "\n" + c.previous + "\n" + hashes
-	want := hmacSHA256(c.key, s)
+// check verifies the signature of the next chunk, or of the trailer, of a streaming upload. The signatures form a
+// chain: each covers the hashes of its own content, and the previous signature.
+func (c *ChunkSigner) check(algorithm, hashes, signature string) error {
+	stringToSign := algorithm + "\n" + c.auth.Date.Format(longFormat) + "\n" + c.auth.Scope.String() + "\n" +
+		c.previous + "\n" + hashes
+	want := hmacSHA256(c.key, stringToSign)
 	given, err := hex.DecodeString(signature)
 	if err != nil || !hmac.Equal(want, given) {
-		a := c.auth // a copy, so that the error shows the signature of the chunk
-		a.Signature = signature
-		return a.mismatch(s, "")
+		chunkAuth := c.auth // the error should show the chunk's signature instead of the request's
+		chunkAuth.Signature = signature
+		return chunkAuth.mismatch(stringToSign, "")
 	}
 	c.previous = hex.EncodeToString(want)
 	return nil

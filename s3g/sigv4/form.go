@@ -12,10 +12,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// ParseForm parses the signature of a POST form (browser upload) without verifying it. field
-// returns the value of a field by its lower-case name, "" if there is none. A form without
-// signature and policy is Anonymous; either one requires the other. It does not check the expiry
-// in the policy.
+// ParseForm parses the signature of a POST form (browser upload). It checks neither the signature nor the policy's
+// expiry. field returns the value of a form field by its lower-case name, or "". A form with neither a signature nor a
+// policy is anonymous. If it has only one of the two, parseFormV2 or parseFormV4 refuses it.
 func ParseForm(field func(name string) string) (Auth, error) {
 	has := func(name string) bool { return field(name) != "" }
 	v4 := slices.ContainsFunc([]string{"x-amz-algorithm", "x-amz-credential", "x-amz-signature"}, has)
@@ -80,8 +79,8 @@ func parseFormV2(field func(string) string) (Auth, error) {
 	return Auth{Kind: FormV2, AccessKey: field("awsaccesskeyid"), Signature: field("signature")}, nil
 }
 
-// VerifyForm verifies the signature of a form with secret, in constant time. It covers the policy
-// field, in base64.
+// VerifyForm verifies the signature of a POST form upload, in constant time. The signed text is policy: the form's
+// policy field as it was sent, still in base64.
 func (a Auth) VerifyForm(policy, secret string) error {
 	var want, given []byte
 	var err error

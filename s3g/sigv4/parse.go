@@ -90,8 +90,10 @@ func ParseQueryAPI(r *http.Request, now time.Time, bodyHash string) (Auth, error
 	return parse(r, now, Auth{bodyHash: bodyHash})
 }
 
-// parse parses the signature in the Authorization header or in the query. The result of version 4 is built on base,
-// which has the hash of the body for requests to IAM and STS, and is empty for S3.
+// parse parses the signature in the Authorization header or in the query. An unsigned request yields the zero Auth.
+//
+// base is the initial value of the result for Signature Version 4. Requests to IAM and STS use it to pass in the hash
+// of their body. For S3 it is empty.
 func parse(r *http.Request, now time.Time, base Auth) (Auth, error) {
 	header := r.Header.Get("Authorization")
 	presigned := presignedKind(r.URL.RawQuery)

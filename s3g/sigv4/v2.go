@@ -110,31 +110,33 @@ func (a Auth) pathFormsV2(u *url.URL) []string {
 	return forms
 }
 
-// stringToSignV2 returns the text that version 2 signs. With keepEmpty, `?uploads=` keeps its equals sign.
-func (a Auth) stringToSignV2(r *http.Request, path string, keepEmpty bool) string {
+// stringToSignV2 returns the text that Signature Version 2 signs. A subresource with an empty value appears as
+// "?uploads=" with keepEqualsSign, and as "?uploads" without.
+func (a Auth) stringToSignV2(r *http.Request, path string, keepEqualsSign bool) string {
+	isPresigned := a.Kind == QueryV2
 	date := r.Header.Get("Date")
 	switch {
-	case a.Kind == QueryV2:
+	case isPresigned: // a presigned URL signs its expiry instead of a date
 		date = strconv.FormatInt(a.Deadline.Unix(), 10)
 	case r.Header.Get("X-Amz-Date") != "":
 		date = "" // the signature has x-amz-date instead
 	}
-	h := r.Header
-	if a.Kind == QueryV2 {
-		h = withQueryHeaders(r)
+	header := r.Header
+	if isPresigned {
+		header = withQueryHeaders(r)
 	}
 	var b strings.Builder
-	for _, line := range [...]string{r.Method, h.Get("Content-Md5"), h.Get("Content-Type"), date} {
+	for _, line := range [...]string{r.Method, header.Get("Content-Md5"), header.Get("Content-Type"), date} {
 		b.WriteString(line)
 		b.WriteByte('\n')
 	}
-	writeAmzHeaders(&b, h)
-	if a.HostBucket != "" {
+	writeAmzHeaders(&b, header)
+	if a.HostBucket != "" { // a bucket in the host name is signed as if it began the path
 		b.WriteByte('/')
 		b.WriteString(a.HostBucket)
 	}
 	b.WriteString(path)
-	writeSubresources(&b, r.URL.RawQuery, keepEmpty)
+	writeSubresources(&b, r.URL.RawQuery, keepEqualsSign)
 	return b.String()
 }
 
@@ -172,6 +174,8 @@ func IsHeaderParam(kind Kind, name string) bool {
 	return strings.EqualFold(name, "content-type") || strings.EqualFold(name, "content-md5")
 }
 
+// writeAmzHeaders writes the x-amz-* headers in the form that Signature Version 2 signs: one line "name:value1,value2"
+// for each header, sorted by lowercase name.
 func writeAmzHeaders(b *strings.Builder, h http.Header) {
 	var names []string
 	for name := range h {

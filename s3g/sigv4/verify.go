@@ -77,9 +77,8 @@ func (a Auth) verifyV4(r *http.Request, secret string) error {
 	return a.mismatch(firstString, firstRequest)
 }
 
-// mismatch returns SignatureDoesNotMatch with the text that should have been signed, as AWS does.
-// It shows users the mistake of their client and contains no secret. The bytes make invisible
-// characters visible.
+// mismatch returns a SignatureDoesNotMatch error. As on AWS, it includes the text that should have been signed, so that
+// users can debug their client. The text contains no secret, and is repeated in hex to reveal invisible characters.
 func (a Auth) mismatch(stringToSign, canonicalRequest string) error {
 	e := s3err.SignatureDoesNotMatch.
 		WithField("AWSAccessKeyId", a.AccessKey).

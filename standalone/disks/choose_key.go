@@ -141,8 +141,8 @@ func (c keyCopies) chooseReplacement() ([]byte, error) {
 	return newKey, nil
 }
 
-// checkNoPartialChange returns an error if an operator has changed or removed a key file on only some disks. It is
-// called only if at least one disk, listed in c.current, still has currentKey. So any change that it finds is partial.
+// checkNoPartialChange returns an error if an operator has changed or removed a key file on some disks, while the disks
+// in c.current still have currentKey. c.current must not be empty.
 func (c keyCopies) checkNoPartialChange(currentKey []byte) error {
 	if changed := c.editedByOperator(currentKey); len(changed) > 0 {
 		return ozerr.New(ozerr.InvalidRequest, "a key is new in %s, but still the old one in %s. Nothing was changed. "+

@@ -86,8 +86,8 @@ func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
 func (s *Set) draftFirstLabels(disks []*Disk) {
 	first := state{Store: chooseStoreID(disks), Cluster: existingClusterID(disks)}
 	for _, disk := range disks {
-		// The states of a store are numbered, and no number may be used twice. An interrupted attempt to create the
-		// store may have reserved a number in the disk's old label, so this run must continue above that number.
+		// Each state needs a unique number. If an interrupted attempt to create the store has reserved number 1 in
+		// this disk's label, this attempt must use a higher one.
 		oldLabel := disk.label
 		s.consensus.noteReserved(oldLabel)
 
@@ -178,8 +178,8 @@ func (s *Set) checkNotMistyped(d *Disk) error {
 	return nil
 }
 
-// findOM returns om's directory if the store had a single folder or was restored from a backup. For a
-// new store, it returns "".
+// findOM looks on the disks for an existing om directory, which a single-folder store or a restore leaves behind. It
+// returns "" if all disks are blank. It fails if there are several such directories, or data without any.
 func findOM(disks []*Disk) (string, error) {
 	var dirs []string
 	for _, d := range disks {
@@ -341,6 +341,7 @@ func (s *Set) DropOldOM() {
 	for _, d := range s.InUse() {
 		if d.hasOMLog {
 			d.enqueue(func() {
+				// The next start repeats this cleanup only if "log" still exists, so it goes last.
 				for _, name := range []string{"table", "snapshot", "backup", "om.id", "cluster", "log"} {
 					_ = d.root.RemoveAll(filepath.Join(omDirName, name)) // the next start tries again
 				}

@@ -14,23 +14,23 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
-// checkNoneAdded refuses to create a new store in empty folders if an earlier store in those folders still has disks
-// elsewhere on this machine.
+// checkNoAddedDiskSurvives refuses to create a new store in empty folders if an earlier store in those folders still
+// has disks elsewhere on this machine.
 //
 // A disk from "ozone admin disk add" is not on the command line. Only the store's other disks record its path. If all
 // of those are lost or unmounted, the store looks new although the added disk still has data. So the machine is
 // searched for such disks.
-func (s *Set) checkNoneAdded(ctx context.Context) error {
+func (s *Set) checkNoAddedDiskSurvives(ctx context.Context) error {
 	hasData := func(disk *Disk) bool { return !disk.blank() }
 	if slices.ContainsFunc(s.usableFolders(), hasData) {
-		return nil
+		return nil // the store is not new
 	}
 
 	// The error below advises adding the paths to the command line, so it leaves out those that are there already.
 	isOnCommandLine := func(path string) bool { return s.diskAt(path) != nil }
 	found := slices.DeleteFunc(s.searchAddedDisks(ctx), isOnCommandLine)
 	if len(found) == 0 {
-		return ctx.Err()
+		return ctx.Err() // a cancelled search proves nothing
 	}
 	// The disks are not used automatically, because they may be backup copies, or planted by another user.
 	return ozerr.New(ozerr.InvalidRequest, "the folders are empty, but a store that had them also had these disks: "+
@@ -63,8 +63,8 @@ func (s *Set) searchAddedDisks(ctx context.Context) []string {
 	return slices.Sorted(maps.Values(pathByDiskID))
 }
 
-// searchPatterns returns the glob patterns that checkNoneAdded searches: paths that resemble the store's folders
-// (/mnt/*/data for /mnt/a/data and /mnt/b/data), all mount points, and the folders directly below mount points.
+// searchPatterns returns the glob patterns that checkNoAddedDiskSurvives searches: paths that resemble the store's
+// folders (/mnt/*/data for /mnt/a/data and /mnt/b/data), all mount points, and the folders directly below mount points.
 func (s *Set) searchPatterns() []string {
 	pattern := strings.Split(s.opts.Paths[0], "/")
 	lastPath := strings.Split(s.opts.Paths[len(s.opts.Paths)-1], "/")
@@ -81,12 +81,11 @@ func (s *Set) searchPatterns() []string {
 	return patterns
 }
 
-// findLabels reads the disk labels in the folders that match a glob pattern, such as /mnt/*. It returns the paths, by
-// disk id, of the disks that meet two conditions: the disk came from "ozone admin disk add", and its store has also
-// used a folder that is on this server's command line.
+// findLabels searches the folders that match the glob pattern.Path, such as /mnt/*, for disks that were added to this
+// store with "ozone admin disk add". It returns their paths by disk id. A disk counts as this store's if its label
+// lists a folder from the server's command line.
 //
-// The pattern is passed as the Path of a placeholder Disk. A search can hang on a dead mount, so the caller runs it
-// like any operation on a Disk: in the background, with a timeout.
+// The pattern is wrapped in a Disk to suit probePaths, which gives up on a search that hangs on a dead mount.
 func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	paths := map[string]string{}
 	isOnCommandLine := func(m Member) bool { return slices.Contains(s.opts.Paths, m.Path) }

@@ -31,8 +31,8 @@ func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, unexaminedPa
 
 	// Check whether some disks come from a snapshot or a clone of the store. That is judged by majority, so it has to
 	// wait until no more disks will be opened.
-	mayOpenListedPaths := facts.moved == "" // what looks moved may be a copy, which lists its original's disks
-	willOpenMoreDisks := len(unexaminedPaths) > 0 && mayOpenListedPaths
+	pathsMayBeOfOriginal := facts.moved != "" // a store that looks moved may be a copy, and must not open them
+	willOpenMoreDisks := len(unexaminedPaths) > 0 && !pathsMayBeOfOriginal
 	if !willOpenMoreDisks {
 		s.gatherHistoryFacts(&facts, labelled)
 	}
@@ -72,15 +72,14 @@ func (s *Set) gatherCopyFacts(ctx context.Context, facts *identityFacts, labelle
 
 	// The server normally opens the unexamined paths by itself. But a store that seems to have moved may be a copy, and
 	// would then take over disks of its original. So any disk there is reported to the operator instead.
-	if facts.moved != "" {
+	if seemsToHaveMoved := facts.moved != ""; seemsToHaveMoved {
 		found := s.classifyPaths(ctx, unexaminedPaths) // an unreadable path just counts as a lost disk
 		facts.unnamedDisks = join(found.duplicates, found.otherDisks, facts.unnamedDisks)
 	}
 }
 
-// gatherMetadataDirFacts records in facts whether --metadata-dir has changed, whether the store is a known copy, and
-// whether a possible copy would find metadata in that directory. From these facts, identityFacts.decide later concludes
-// whether a copy is about to use the metadata of its original.
+// gatherMetadataDirFacts collects the facts needed to catch one mistake: an operator copies a store's disks, and starts
+// the copy with the --metadata-dir of the original, so that both stores would use the same metadata.
 func (s *Set) gatherMetadataDirFacts(ctx context.Context, facts *identityFacts, labelled []*Disk) {
 	dir := s.opts.TablesDir // the value of --metadata-dir
 	dirOfLastRun := s.consensus.state.TablesDir

@@ -163,9 +163,8 @@ func CheckNotInCluster(dir string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	// A machine records its Role in the label when it joins a cluster. A missing or damaged label parses as empty.
-	found, _ := parseLabel(file)
-	if found.Role != nil {
+	found, _ := parseLabel(file) // a missing or damaged label parses as empty
+	if hasJoinedCluster := found.Role != nil; hasJoinedCluster {
 		return errInCluster(dir)
 	}
 	return nil

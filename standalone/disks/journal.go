@@ -334,7 +334,7 @@ func (j Journal) locate(chooseFile func(*journal) string) (source fileSource, er
 	err = j.withSyncedCopies(func(files *journal) error {
 		name := chooseFile(files)
 		source = fileSource{name: name, size: files.finishedSizes[name], disks: j.set.copies()}
-		if name == files.tail { // the newest log file
+		if name == files.tail { // the newest log file is still growing, and its content is kept in memory
 			source.isInMemory = true
 			source.records = files.parseTail()
 		}

@@ -72,12 +72,12 @@ func (s *Set) requiredCopies(proposed state) int {
 	return max(required, s.fewestCopies(proposed))
 }
 
-// copyToSpares copies the journal to spare disks until it has the required number of copies, or the spares run out.
-// layout lists the store's disks. copies are the disks that have the journal already, and the result adds the disks
-// with new copies. The caller holds s.writing, so all writes to the store wait meanwhile.
+// copyToSpares copies the journal to spare disks. It aims for the required number of copies, but at least two. copies
+// are the disks that have the journal already, and the result includes them.
+//
+// The caller holds s.writing, so all writes to the store wait meanwhile.
 func (s *Set) copyToSpares(ctx context.Context, layout state, copies []*Disk, required int) []*Disk {
-	// The caller requires one copy less for each disk that does not answer, even if that disk has only stalled briefly.
-	// So required can drop to 1. Try for a second copy anyway, rather than leave all metadata on a single disk.
+	// required can drop to 1 when disks stall briefly. That is no reason to leave all metadata on a single disk.
 	desired := max(required, 2)
 
 	spares := slices.DeleteFunc(s.spares(layout), func(disk *Disk) bool { return !s.journal.fitsOn(disk) })

@@ -163,7 +163,8 @@ const (
 
 func labelPrefix() string { return fmt.Sprintf("format %d ", dataformat.Version) }
 
-// parseLabel returns the first good copy in a file, and false if there is none.
+// parseLabel decodes a disk's label file. The file holds copies of the label, each a checksummed line that is padded
+// with zeros to labelBytes. parseLabel returns the first intact copy, or false if there is none.
 func parseLabel(file []byte) (l label, ok bool) {
 	for part := range slices.Chunk(file, labelBytes) {
 		text, ok := crc32c.ParseLine(string(bytes.TrimRight(part, "\x00")))
@@ -176,7 +177,8 @@ func parseLabel(file []byte) (l label, ok bool) {
 	return label{}, false
 }
 
-// encode returns one copy of the label.
+// encode returns the label as a checksummed line of JSON, padded with zeros to labelBytes. A label file holds this
+// encoding twice.
 func (l label) encode() ([]byte, error) {
 	text, err := json.Marshal(l)
 	if err != nil {
@@ -190,7 +192,8 @@ func (l label) encode() ([]byte, error) {
 	return padded, nil
 }
 
-// writeLabel writes both copies of a label. The first is durable before the second is touched, so a crash spares one.
+// writeLabel writes a disk's label file, which holds two copies of the label. A new file is created atomically. In an
+// existing file, the copies are overwritten and synced one after the other, so that a crash leaves one intact.
 func writeLabel(root *os.Root, l label) error {
 	padded, err := l.encode()
 	if err != nil {

@@ -31,7 +31,7 @@ var (
 func (s *Set) Run(ctx context.Context) {
 	var copying sync.WaitGroup
 	defer copying.Wait()
-	if s.opts.Role == nil { // a machine of a cluster has no journal
+	if isSingleServer := s.opts.Role == nil; isSingleServer { // a machine of a cluster has no journal
 		copying.Go(func() { s.keepCopies(ctx) })
 	}
 	for range ticks.Every(ctx, reconcileInterval) {
@@ -97,7 +97,7 @@ func (s *Set) reconcileDisks(ctx context.Context) error {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stuck = err
+	s.journalWriteErr = err
 	return err
 }
 
@@ -310,7 +310,7 @@ func (s *Set) addExamined(ctx context.Context, disk *Disk, force bool) error {
 	if errors.Is(err, errDiverged) || errors.Is(err, errClone) { // a new id would not make such data safe
 		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", disk.Path, err)
 	}
-	if err != nil { // unless ctx has ended, the disk is blank, foreign or removed; addAsNew checks whether it may join
+	if canResume := err == nil; !canResume { // typically, the disk is blank, foreign, or was removed from the store
 		return s.addAsNew(ctx, disk, force)
 	}
 

@@ -81,12 +81,12 @@ type Set struct {
 	journalBytes atomic.Uint64                 // of one copy, in the last round of keepCopies
 	outliers     atomic.Pointer[outlier.Watch] // see ShareOutlierWatch
 
-	mu             sync.Mutex // never held while a disk is used
-	disks          []*Disk    // one for each path
-	state          state      // the committed state
-	stuck          error      // why the journal cannot be written
-	noSpaceForCopy bool       // the journal lacks a copy because no disk has space
-	tooFewCopies   bool       // noSpaceForCopy is set, and the journal has fewer copies than fewestCopies
+	mu              sync.Mutex // never held while a disk is used
+	disks           []*Disk    // one for each path
+	state           state      // the committed state
+	journalWriteErr error      // why the journal cannot be written
+	noSpaceForCopy  bool       // the journal lacks a copy because no disk has space
+	tooFewCopies    bool       // noSpaceForCopy is set, and the journal has fewer copies than fewestCopies
 }
 
 // Why the state cannot be changed.
@@ -186,12 +186,12 @@ func (s *Set) updateStateLocked(ctx context.Context, edit func(*state)) error {
 
 // finishPendingChange completes any unfinished update of the store's state, so that a new update can begin.
 //
-// At startup and after a failed commit, the disks may hold different states. Committing the current state again makes
-// them agree. Adding or removing a disk takes two commits, and if the second is still due, draft returns the state for
-// that commit. So the loop ends after at most two successful commits.
+// Up to two commits can be due, and draft returns the state for the next one:
+//   - At startup or after a failed commit, the disks may disagree, so the current state is committed again.
+//   - Adding or removing a disk has two steps, and the second may be outstanding.
 func (s *Set) finishPendingChange(ctx context.Context) error {
 	for !s.consensus.settled() {
-		// An attempt that does not commit leaves the change pending, so the loop repeats it.
+		// If a disk fails during the attempt, the change stays pending, and the next attempt leaves that disk out.
 		if _, err := s.tryCommit(ctx, s.consensus.draft()); err != nil {
 			return err
 		}

@@ -120,7 +120,7 @@ func examineAll(ctx context.Context, opts Options) (s *Set, labelled []*Disk, er
 	if len(labelled) == 0 {
 		// No folder has a label, so the store looks new. But it may be an old store of which only disks survive that
 		// were added at run time. Nothing here records their paths, so search the machine's mount points for them.
-		return s, nil, s.checkNoneAdded(ctx)
+		return s, nil, s.checkNoAddedDiskSurvives(ctx)
 	}
 	return s, labelled, nil
 }

@@ -24,8 +24,9 @@ type Status struct {
 	ToleratedLosses int
 	// FewCopies is set if the journal lacks copies although enough disks work, usually because copying is in progress.
 	FewCopies bool
-	// HardToFind lists the paths of member disks that are not in Options.Paths and that checkNoneAdded may fail to
-	// find. It is set only if the other disks number at most ToleratedLosses, so that all of them could be lost.
+	// HardToFind lists the paths of member disks that are not in Options.Paths and that checkNoAddedDiskSurvives may
+	// fail to find. It is set only if the other disks number at most ToleratedLosses, so that all of them could be
+	// lost.
 	HardToFind []string
 	// JournalBytes is the size of all copies of the journal.
 	JournalBytes uint64
@@ -104,7 +105,8 @@ func (s *Set) memberInfo(member Member, current state) Info {
 func hardToFindDisks(members []Member, losses int) (paths []string) {
 	for _, m := range members {
 		isFoundBySearch := m.Path == m.Mount || filepath.Dir(m.Path) == m.Mount
-		if m.Added && !isFoundBySearch {
+		isOnCommandLine := !m.Added
+		if !isOnCommandLine && !isFoundBySearch {
 			paths = append(paths, m.Path)
 		}
 	}
@@ -143,10 +145,10 @@ func (s *Set) Limits() (noSpaceForCopy bool, stuck error) {
 
 // whyStuck returns why changes are refused. The caller holds s.mu.
 func (s *Set) whyStuck() error {
-	if s.stuck == nil && s.tooFewCopies {
+	if s.journalWriteErr == nil && s.tooFewCopies {
 		return ErrFull
 	}
-	return s.stuck
+	return s.journalWriteErr
 }
 
 // Cluster returns the id that SetNodes has recorded.

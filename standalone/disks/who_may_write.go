@@ -93,8 +93,7 @@ func (a *consensus) propose(proposed *state) bool {
 	// Even a proposal that is never committed may reach some disks, so its number is used up for good.
 	a.highestGeneration++
 	proposed.Generation = a.highestGeneration
-	// Track which disks have been part of every proposal since the last commit. If exactly half of the voters fail
-	// later, the rest may continue only if they are all among these disks (see winsTie).
+	// A disk that this proposal leaves out may be outdated, so it must not win a later tie between the voters.
 	a.inUseSinceCommit = common(a.inUseSinceCommit, proposed.InUse)
 
 	a.uncommitted = true // no write is acknowledged until the commit

@@ -11,30 +11,30 @@ import (
 	"sync"
 )
 
-// The distances of a machine's ports from the port of S3. With S3 on 9000, om has its usual ports.
+// The offsets of a machine's ports from the port of S3. With S3 on 9000, om has its usual ports.
 const (
-	BackupPort   = 860
-	GreetingPort = 861 // also for the commands that manage the disks
-	OMPort       = 862
-	RaftPort     = 872
-	OMPagesPort  = 874
-	DatanodePort = 900 // of the first disk
+	BackupPortOffset   = 860
+	GreetingPortOffset = 861 // also for the commands that manage the disks
+	OMPortOffset       = 862
+	RaftPortOffset     = 872
+	OMPagesPortOffset  = 874
+	DatanodePortOffset = 900 // of the first disk
 
 	highestPort = 64000
 )
 
-// Address returns the address that other machines dial, for one of the distances.
-func (m Machine) Address(distance int) string {
-	return net.JoinHostPort(m.Host, strconv.Itoa(m.Port+distance))
+// Address returns the address that other machines dial, for one of the port offsets.
+func (m Machine) Address(offset int) string {
+	return net.JoinHostPort(m.Host, strconv.Itoa(m.Port+offset))
 }
 
 // Listener returns the address on which to listen. For a host name this is every interface, because the name may stand
 // for a loopback address on the machine itself.
-func (m Machine) Listener(distance int) string {
+func (m Machine) Listener(offset int) string {
 	if net.ParseIP(m.Host) == nil {
 		m.Host = "0.0.0.0"
 	}
-	return m.Address(distance)
+	return m.Address(offset)
 }
 
 // FindSelf returns the machine on which this process runs: the one that S3's address names, the one with this host

@@ -77,7 +77,7 @@ func groupAnswers(own Greeting, answers []answer) (groups answerGroups) {
 		case errors.As(reply.err, new(*net.DNSError)):
 			groups.silent = append(groups.silent, reply.from.Host+" (unknown name)")
 		case reply.err != nil:
-			groups.silent = append(groups.silent, reply.from.Address(GreetingPort))
+			groups.silent = append(groups.silent, reply.from.Address(GreetingPortOffset))
 		case reply.isClusterMember():
 			groups.members = append(groups.members, reply.Greeting)
 		default:

@@ -178,6 +178,8 @@ type answer struct {
 	err error
 }
 
+// askAll asks all other machines for their greetings in parallel. own is this machine's greeting, which lists them. The
+// result has one answer for each machine, with either its greeting or an error.
 func (g *Greeter) askAll(ctx context.Context, own Greeting) (answers []answer) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
@@ -188,7 +190,9 @@ func (g *Greeter) askAll(ctx context.Context, own Greeting) (answers []answer) {
 	}
 	var asking sync.WaitGroup
 	for i := range answers {
-		asking.Go(func() { answers[i].Greeting, answers[i].err = g.ask(ctx, answers[i].from.Address(GreetingPort)) })
+		asking.Go(func() {
+			answers[i].Greeting, answers[i].err = g.ask(ctx, answers[i].from.Address(GreetingPortOffset))
+		})
 	}
 	asking.Wait()
 	return answers

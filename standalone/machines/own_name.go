@@ -55,7 +55,7 @@ func (g *Greeter) CheckName(ctx context.Context) error {
 func (g *Greeter) askWitnesses(ctx context.Context, own Greeting, answers []answer) []witness {
 	ctx, cancel := context.WithTimeout(ctx, 2*greetingTimeout) // each witness makes a call of its own
 	defer cancel()
-	address := own.Topology.Find(own.Host).Address(GreetingPort)
+	address := own.Topology.Find(own.Host).Address(GreetingPortOffset)
 	witnesses := make([]witness, len(answers))
 	var asking sync.WaitGroup
 	for i, a := range answers {
@@ -63,7 +63,7 @@ func (g *Greeter) askWitnesses(ctx context.Context, own Greeting, answers []answ
 			continue
 		}
 		asking.Go(func() {
-			client := rpc.NewClient(a.from.Address(GreetingPort), g.Network)
+			client := rpc.NewClient(a.from.Address(GreetingPortOffset), g.Network)
 			defer client.Close()
 			var reached wrapperspb.StringValue
 			if client.Call(ctx, callBackMethod, wrapperspb.String(address), &reached) == nil {
@@ -75,24 +75,26 @@ func (g *Greeter) askWitnesses(ctx context.Context, own Greeting, answers []answ
 	return slices.DeleteFunc(witnesses, func(w witness) bool { return w.host == "" })
 }
 
-// checkName checks that the other machines reach this process under this machine's name. Each witness has dialled that
-// name. No witness may have reached another process, and at least one must have reached this one. Without witnesses,
-// the check passes.
+// checkName checks that this machine's host name leads to this process. A witness is another machine that has dialled
+// the name, and reports which process answered, or "" if none did. If there are witnesses, at least one must have
+// reached this process, and none may have reached another.
 func checkName(own Greeting, witnesses []witness) error {
 	this := slices.IndexFunc(witnesses, func(w witness) bool { return w.process == own.Process })
 	other := slices.IndexFunc(witnesses, func(w witness) bool { return w.process != own.Process && w.process != "" })
+	reachedThis := this >= 0
+	reachedOther := other >= 0
 	switch {
-	case other >= 0 && this < 0:
+	case reachedOther && !reachedThis:
 		return fmt.Errorf("%w: %s reaches another server as %s. If this machine was replaced or is a clone, keep its "+
 			"server off. Otherwise stop the other server, let the name lead here, and start again",
 			ErrNameTaken, witnesses[other].host, own.Host)
-	case other >= 0:
+	case reachedOther:
 		return fmt.Errorf("%s reaches this machine as %s, but %s reaches another one: "+
 			"give the name the same address everywhere", witnesses[this].host, own.Host, witnesses[other].host)
-	case this < 0 && len(witnesses) > 0:
+	case !reachedThis && len(witnesses) > 0:
 		return fmt.Errorf("%s does not reach this machine at %s: correct the name service or the firewall, or stop "+
 			"this server if its machine was replaced", witnesses[0].host,
-			own.Topology.Find(own.Host).Address(GreetingPort))
+			own.Topology.Find(own.Host).Address(GreetingPortOffset))
 	}
 	return nil
 }

@@ -42,12 +42,13 @@ func (r *Role) OMOn(host string) string {
 // OMAddresses returns the addresses of the oms, all of whose machines must be in the topology.
 func (r *Role) OMAddresses(topology Topology) (addresses []string) {
 	for _, om := range r.OMs {
-		addresses = append(addresses, topology.Find(om.Host).Address(OMPort))
+		addresses = append(addresses, topology.Find(om.Host).Address(OMPortOffset))
 	}
 	return addresses
 }
 
-// Settings returns the settings that name the oms, as the operator of separate servers writes them.
+// Settings returns the configuration that lists the cluster's oms with their addresses and raft ports. It uses the same
+// keys that an operator would set by hand, such as ozone.om.address.SERVICE.ID.
 func (r *Role) Settings(topology Topology) map[string]string {
 	const service = "store"
 	settings := map[string]string{"ozone.om.service.ids": service, "ozone.om.internal.service.id": service}
@@ -55,8 +56,8 @@ func (r *Role) Settings(topology Topology) map[string]string {
 	for _, om := range r.OMs {
 		m := topology.Find(om.Host)
 		suffix := "." + service + "." + om.ID
-		settings["ozone.om.address"+suffix] = m.Address(OMPort)
-		settings["ozone.om.ratis.port"+suffix] = strconv.Itoa(m.Port + RaftPort)
+		settings["ozone.om.address"+suffix] = m.Address(OMPortOffset)
+		settings["ozone.om.ratis.port"+suffix] = strconv.Itoa(m.Port + RaftPortOffset)
 		ids = append(ids, om.ID)
 	}
 	settings["ozone.om.nodes."+service] = strings.Join(ids, ",")

@@ -69,30 +69,30 @@ func (r *Record) Deleted() []uint64 {
 	return ids
 }
 
-// Manifest returns the manifest of the block that a Whole or Commit record at off
-// completes. It checks that sums and pieces agree with length and crc.
+// Manifest returns the manifest of the block that r completes: the block's checksums, and its pieces, which are the
+// ranges of the log that hold its bytes. off is the offset of r in the log. It fails if the pieces and the checksums do
+// not add up to the length and the CRC of the whole block.
 func (r *Record) Manifest(off int64) (Manifest, error) {
-	// The table begins with a checksum for each unit. In a Commit record, the block's ranges in the log (pieces)
-	// follow.
+	// The record's table begins with one checksum for every Unit bytes of the block.
 	m := Manifest{Length: r.BlockLength, CRC: r.BlockCRC, Sums: ParseSums(r.Table[:sumSize*units(r.BlockLength)])}
 	switch r.Type {
-	case Whole:
+	case Whole: // the record's own payload is the entire block
 		if r.PayloadLen > 0 {
 			m.Pieces = []Piece{{Off: r.PayloadAt(off), Length: r.PayloadLen}}
 		}
-	case Commit:
+	case Commit: // the bytes are in earlier records, and the rest of the table says where
 		m.Pieces = readPieces(r.Table[sumSize*len(m.Sums):])
 	default:
 		return m, fmt.Errorf("%w: record of type %d completes no block", ErrInvalid, r.Type)
 	}
-	var total uint64
+	var piecesLength uint64
 	for _, p := range m.Pieces {
-		total += uint64(p.Length)
+		piecesLength += uint64(p.Length)
 		if p.Off < FileHeaderSize {
 			return m, fmt.Errorf("%w: piece at %d", ErrInvalid, p.Off)
 		}
 	}
-	if total != m.Length || crc32c.Whole(m.Sums, Unit, int64(m.Length)) != m.CRC {
+	if piecesLength != m.Length || crc32c.Whole(m.Sums, Unit, int64(m.Length)) != m.CRC {
 		return m, fmt.Errorf("%w: the pieces of block %d do not match its length or checksum", ErrInvalid, r.Local)
 	}
 	return m, nil

@@ -82,7 +82,8 @@ func ParseFileHeader(b []byte) (FileHeader, error) {
 	return h, err
 }
 
-// DamagedHeaderCopy returns the good copy in a file header and the offset of the other one, if only one is valid.
+// DamagedHeaderCopy checks the two copies of the file header in b. If exactly one is damaged, it returns the bytes of
+// the good copy and the offset of the damaged copy. If both are valid, or neither is, good is nil.
 func DamagedHeaderCopy(b []byte) (good []byte, damaged int64) {
 	first := b[:fileHeaderLen]
 	second := b[headerCopy : headerCopy+fileHeaderLen]

@@ -118,16 +118,16 @@ func (s *scanner) step(off int64) (next int64, err error) {
 	syncedUpTo := min(int64(record.Durable), off)
 	s.durable = max(s.durable, syncedUpTo)
 
-	// A crash may have left this record half written. So queue it in s.tail instead of passing it to the visitor. The
-	// table needs a copy, because the next read reuses the buffer.
-	record.Table = append([]byte(nil), record.Table...)
+	// A crash may have left this record half written, so it waits in s.tail instead of going to the visitor.
+	record.Table = append([]byte(nil), record.Table...) // points into a buffer that the next read reuses
 	s.tail = append(s.tail, Found{off, record})
 
 	// Queued records below s.durable were written completely, and can go to the visitor now.
 	return s.validEnd, s.visitDurable()
 }
 
-// visitDurable visits waiting records that are now known to be durable.
+// visitDurable passes the records that begin before the offset s.durable to s.visit, and removes them from s.tail. The
+// tail holds records that have been read, but were not yet known to be synced.
 func (s *scanner) visitDurable() error {
 	n := 0
 	for n < len(s.tail) && s.tail[n].Off < s.durable {
@@ -278,17 +278,17 @@ func cutBeforeRevivedBlocks(cut int64, erased []Found, deletedAt map[uint64]int6
 	return cut
 }
 
-// deletionsInTail returns the blocks that the records in s.tail delete.
+// deletionsInTail returns the blocks that the records in s.tail delete, each with the offset of its delete record.
 func (s *scanner) deletionsInTail() map[uint64]int64 {
-	deleted := map[uint64]int64{} // by block: the offset of its delete record
-	for _, r := range s.tail {
-		if r.Type == Delete {
-			for _, local := range r.Deleted() {
-				deleted[local] = r.Off
+	offsetByBlock := map[uint64]int64{}
+	for _, record := range s.tail {
+		if record.Type == Delete {
+			for _, blockID := range record.Deleted() {
+				offsetByBlock[blockID] = record.Off
 			}
 		}
 	}
-	return deleted
+	return offsetByBlock
 }
 
 // payloadOK reports whether the payload of a record is complete and matches its checksum.
@@ -363,7 +363,8 @@ func (s *scanner) fill(off int64, n int) error {
 	return ReadFull(s.f, s.buf, off)
 }
 
-// resync returns the offset of the next valid record from off on, or the file's length.
+// resync skips over invalid bytes. It tries every aligned offset, starting at off, and returns the first at which a
+// valid record begins, or the file's length if there is none.
 func (s *scanner) resync(off int64) (int64, error) {
 	for ; off+RecordHeaderSize <= s.size; off += align {
 		// Refill the buffer unless it holds a whole header at off.

@@ -54,6 +54,8 @@ func (p *Pool) Node(n *commonpb.Node) client.Blocks {
 // At returns the datanode at addr (host:port), without a check of its id.
 func (p *Pool) At(addr string) *Node { return p.find(nodeKey{address: addr}) }
 
+// find returns the client for a datanode, and creates it on first use. Whenever the pool grows, find also closes the
+// clients that have long been idle, so that those of removed or readdressed datanodes do not pile up.
 func (p *Pool) find(key nodeKey) *Node {
 	p.mu.Lock()
 	var idle []*Node

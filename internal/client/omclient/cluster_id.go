@@ -52,7 +52,8 @@ func (c *Client) Cluster(ctx context.Context) (string, error) {
 	return current.cluster, nil
 }
 
-// findCluster asks the oms for their cluster. Concurrent callers wait for one response.
+// findCluster asks the oms for the id of their cluster, and remembers it. Only one caller asks at a time; those that
+// have waited for it reuse its answer.
 func (c *Client) findCluster(ctx context.Context) (string, error) {
 	if c.choosing.LockContext(ctx) != nil {
 		return "", ozerr.Ended(ctx, "finding the cluster of the metadata servers")
@@ -154,7 +155,8 @@ func (o *OM) connect() *rpc.Client {
 	return rpc.NewClient(o.addr, opts)
 }
 
-// greet refuses a connection to an om that does not belong to the client's cluster.
+// greet refuses a connection to an om that does not belong to the client's cluster. The refusal has the code NotLeader,
+// so that the client retries the request instead of failing it.
 func (o *OM) greet(ctx context.Context, call rpc.Call) error {
 	own, err := o.client.Cluster(ctx)
 	if err != nil {
@@ -185,8 +187,8 @@ func askGroup(ctx context.Context, call rpc.Call) (*ompb.GroupInfo, error) {
 	return resp.GetGroup(), err
 }
 
-// askCluster asks all configured oms for their cluster. After the first response, it waits for the others no
-// longer than Options.SuspectAfter.
+// askCluster asks all configured oms which cluster they belong to, and chooses the one that a majority names. After the
+// first response, it waits for a majority no longer than Options.SuspectAfter, and then goes by the answers so far.
 func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -199,7 +201,7 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	responses := make(chan response, len(c.configured))
 	for _, o := range c.configured {
 		asking.Go(func() {
-			// Use a temporary connection, because the client stops asking once its choice of cluster is final.
+			// This question is rare, so its connection is not kept.
 			om := rpc.NewClient(o.addr, c.opts.RPC)
 			info, err := askGroup(ctx, om.Call)
 			responses <- response{info, err}

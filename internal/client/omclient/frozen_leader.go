@@ -12,14 +12,15 @@ import (
 // leaderTimeout bounds a request to an om for the current leader.
 const leaderTimeout = 500 * time.Millisecond
 
-// try sends req to o once. A leader that is frozen, or whose disk hangs, never answers, although the
-// others may have elected a new leader long ago. So after each SuspectAfter without a response, the
-// other oms are asked. If they follow another leader, the attempt ends with Unavailable, and the address
-// of that leader is the Detail. An om that still leads is only slow, and a retry would make it slower.
+// try sends req to the om o once.
+//
+// A frozen leader never answers, even after the other oms have replaced it. So if there is no response within
+// SuspectAfter, watchForNewLeader starts polling them. If they have a new leader, try fails with Unavailable, and the
+// error's Detail is that leader's address. Otherwise o is merely slow, and try waits: a retry would add to its load.
 func (c *Client) try(ctx context.Context, o *OM, req *ompb.Request) (*ompb.Response, error) {
 	ctx, cancel := c.attemptContext(ctx, o)
 	defer cancel()
-	if len(c.configured) == 1 {
+	if len(c.configured) == 1 { // there is no other om to ask
 		return o.Submit(ctx, req)
 	}
 	ctx, abandon := context.WithCancelCause(ctx)
@@ -71,7 +72,7 @@ func (c *Client) askOthersForLeader(ctx context.Context, o *OM) string {
 	}
 	defer c.asking.Unlock()
 	if c.answered.target == o && time.Since(c.answered.askedAt) < c.opts.SuspectAfter/2 {
-		return c.answered.leader
+		return c.answered.leader // another caller has just asked the same question
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()

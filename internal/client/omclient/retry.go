@@ -161,15 +161,15 @@ func giveUp(ctx context.Context, attemptErr error) error {
 		Message: fmt.Sprintf("no answer from the metadata server in time: %v", attemptErr), Err: attemptErr}
 }
 
-// hintedLeader returns the om that an error names as the leader, or nil. It adds an unknown om to c.all, up to
-// maxHints of them.
+// hintedLeader returns the om that an error names as the leader, or nil. If that om is not configured, the client adds
+// it to c.all. It learns at most maxHints oms in this way.
 func (c *Client) hintedLeader(err error) *OM {
 	var e *ozerr.Error
 	if !errors.As(err, &e) {
 		return nil
 	}
 	mayNameLeader := e.Code == ozerr.NotLeader || e.Code == ozerr.Unavailable
-	hasAddress := e.Detail != "" && e.Detail != ozerr.Busy
+	hasAddress := e.Detail != "" && e.Detail != ozerr.Busy // any other detail is the leader's address
 	if !mayNameLeader || !hasAddress {
 		return nil
 	}

@@ -56,8 +56,8 @@ func startsAfterFolderName(opts client.ListOptions) bool {
 // Any other kind of listing fails with ozerr.InvalidRequest.
 func Index(ctx context.Context, store Store, bucket client.BucketRef, opts client.ListOptions) (client.Listing, error) {
 	wantsFolders := opts.Delimiter == "/"
-	// A client that starts the listing at a folder's name wants the keys in that folder. But only named snapshots are
-	// listed here, so a folder that is named by a timestamp would wrongly look empty. Refuse such a listing.
+	// goofys reads one folder by listing all keys from that folder's name on. We refuse that: a folder such as
+	// .snapshot/<timestamp>/ can be read but is never listed here, so goofys would take it to be empty.
 	wantsKeys := opts.Delimiter == "" && !startsAfterFolderName(opts)
 	if !wantsFolders && !wantsKeys {
 		return client.Listing{}, ozerr.New(ozerr.InvalidRequest,

@@ -122,12 +122,14 @@ func (f Folder) List(ctx context.Context, s Store, bucket client.BucketRef,
 	return page, nil
 }
 
-// CheckWrite returns ozerr.InvalidRequest if one of the keys is in the folder of a time or of a snapshot.
+// CheckWrite returns ozerr.InvalidRequest if one of the keys is in a read-only virtual folder below Root. Such a folder
+// shows the bucket as it was at an earlier time or in a snapshot.
 func CheckWrite(ctx context.Context, s Store, bucket client.BucketRef, keys ...string) error {
-	var checked Folder
+	var lastWritable Folder // saves repeated lookups for consecutive keys in the same folder
 	for _, key := range keys {
 		f := parse(key)
-		if f.Prefix == "" || f.Prefix == checked.Prefix {
+		isOrdinaryKey := f.Prefix == "" // not in any folder below Root
+		if isOrdinaryKey || f.Prefix == lastWritable.Prefix {
 			continue
 		}
 		showsEarlierState, err := f.isReadOnly(ctx, s, bucket)
@@ -138,7 +140,7 @@ func CheckWrite(ctx context.Context, s Store, bucket client.BucketRef, keys ...s
 			return ozerr.New(ozerr.InvalidRequest,
 				"%s shows an earlier state of the bucket, which cannot be changed", f.Prefix)
 		}
-		checked = f
+		lastWritable = f
 	}
 	return nil
 }

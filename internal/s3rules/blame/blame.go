@@ -9,8 +9,8 @@ type Ledger struct {
 	// ChangedSince is set if somebody else has changed the value after a suspect.
 	ChangedSince bool
 
-	earlier  []string // the value before each series of changes by suspects that nobody has reverted
-	inSeries bool     // the latest change belongs to the last of those series
+	overwrittenBySuspects []string // the value before each series of changes by suspects that nobody has reverted
+	inSeries              bool     // the latest change belongs to the last of those series
 }
 
 // Note records that the value has changed from before to after. Changes must be noted in order. bySuspect says that the
@@ -25,7 +25,7 @@ func (l *Ledger) Note(before, after string, bySuspect bool) {
 	}
 
 	// ChangedSince warns that a trusted user has made a change on top of a suspect's change.
-	allReverted := len(l.earlier) == 0
+	allReverted := len(l.overwrittenBySuspects) == 0
 	if allReverted {
 		l.ChangedSince = false
 	} else if !bySuspect {
@@ -34,19 +34,19 @@ func (l *Ledger) Note(before, after string, bySuspect bool) {
 }
 
 // noteSuspectChange records a change by a user whose credentials may have been stolen. Consecutive changes of this kind
-// form a series, and l.earlier keeps the value from before each series. After A → B → C, for example, it keeps only A.
+// form a series, and the ledger keeps the value from before each series. After A → B → C, for example, it keeps only A.
 func (l *Ledger) noteSuspectChange(before, after string) {
 	if !l.inSeries {
-		l.earlier = append(l.earlier, before)
+		l.overwrittenBySuspects = append(l.overwrittenBySuspects, before)
 		l.inSeries = true
 	}
 
 	// A series that ends where it began, such as A → B → A, has had no effect, and is forgotten. Older series stay on
 	// record, because trusted users have made changes on top of them.
-	last := len(l.earlier) - 1
-	valueBeforeSeries := l.earlier[last]
+	last := len(l.overwrittenBySuspects) - 1
+	valueBeforeSeries := l.overwrittenBySuspects[last]
 	if after == valueBeforeSeries {
-		l.earlier = l.earlier[:last]
+		l.overwrittenBySuspects = l.overwrittenBySuspects[:last]
 		l.inSeries = false
 	}
 }
@@ -56,10 +56,10 @@ func (l *Ledger) noteSuspectChange(before, after string) {
 func (l *Ledger) noteTrustedChange(newValue string) {
 	l.inSeries = false
 
-	// l.earlier holds the values that suspects have overwritten, oldest first. Restoring one of them reverts everything
+	// The list holds the values that suspects have overwritten, oldest first. Restoring one of them reverts everything
 	// that suspects have done since.
-	if i := slices.Index(l.earlier, newValue); i >= 0 {
-		l.earlier = l.earlier[:i]
+	if i := slices.Index(l.overwrittenBySuspects, newValue); i >= 0 {
+		l.overwrittenBySuspects = l.overwrittenBySuspects[:i]
 	}
 }
 
@@ -67,7 +67,7 @@ func (l *Ledger) noteTrustedChange(newValue string) {
 // happened several times, Earlier picks the oldest such value that differs from present. differs is false if there is
 // none, and so nothing to restore.
 func (l Ledger) Earlier(present string) (value string, differs bool) {
-	for _, value := range l.earlier {
+	for _, value := range l.overwrittenBySuspects {
 		if value != present {
 			return value, true
 		}

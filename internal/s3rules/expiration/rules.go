@@ -131,7 +131,7 @@ func Judge(c *Config, v *Version, cal Calendar) Verdict {
 		if !r.Enabled || !matches(r, v) {
 			continue
 		}
-		verdict := judge(r, v, cal)
+		verdict := judgeByRule(r, v, cal)
 		if verdict.Action == Keep {
 			continue
 		}
@@ -142,8 +142,8 @@ func Judge(c *Config, v *Version, cal Calendar) Verdict {
 	return first
 }
 
-// judge returns what a single rule, whose filter matches v, does to v and when. The zero Verdict keeps the version.
-func judge(r *Rule, v *Version, cal Calendar) Verdict {
+// judgeByRule returns what one rule, whose filter matches v, does to v and when. The zero Verdict keeps the version.
+func judgeByRule(r *Rule, v *Version, cal Calendar) Verdict {
 	switch {
 	case !v.Latest:
 		return judgeNoncurrent(r, v, cal)

@@ -123,7 +123,7 @@ func OfUpload(upload *ompb.UploadInfo, expected []*ompb.Checksum, parts []*ompb.
 		if err != nil {
 			return nil, err
 		}
-		if Value(sums, sum.Algorithm) == "" {
+		if isNewAlgorithm := Value(sums, sum.Algorithm) == ""; isNewAlgorithm {
 			sums = append(sums, sum)
 		}
 	}
@@ -198,20 +198,21 @@ func combine(name, typ string, parts []*ompb.PartInfo) (*ompb.Checksum, error) {
 	return &ompb.Checksum{Algorithm: name, Type: typ, Value: text}, nil
 }
 
-// concat computes the CRC of the concatenated parts from their CRCs and sizes. Appending n bytes
-// multiplies the previous CRC, as a polynomial, by x^8n. Most parts have the same size, so the
-// last power is reused.
-func (a algorithm) concat(values [][]byte, parts []*ompb.PartInfo) []byte {
+// concat computes the CRC of the concatenated parts from their CRCs and sizes. It treats CRCs as polynomials:
+//
+//	crc(A followed by B) = crc(A) * x^(8*len(B)) xor crc(B)
+func (a algorithm) concat(partCRCs [][]byte, parts []*ompb.PartInfo) []byte {
 	ring := crc32c.NewRing(a.size, a.poly)
-	var sum, size, power uint64
-	for i, v := range values {
-		if i == 0 || parts[i].Size != size {
-			size = parts[i].Size
-			power = ring.Shift(size)
+	var crc, partSize, factor uint64
+	for i, partCRC := range partCRCs {
+		if i == 0 || parts[i].Size != partSize { // most parts have the same size, and can reuse the factor
+			partSize = parts[i].Size
+			factor = ring.Shift(partSize) // x^(8*partSize)
 		}
-		sum = ring.Multiply(power, sum) ^ integer(v)
+		crc = ring.Multiply(factor, crc) ^ integer(partCRC)
 	}
-	return binary.BigEndian.AppendUint64(nil, sum)[8-a.size:]
+	unusedBytes := 8 - a.size // a CRC32 fills only the lower half of a uint64
+	return binary.BigEndian.AppendUint64(nil, crc)[unusedBytes:]
 }
 
 func integer(v []byte) (n uint64) {

@@ -10,8 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// ExtendETag adds parts to a, and returns the ETag of the object. As in AWS, it consists of the MD5 of
-// the parts' binary MD5s, and of their number.
+// ExtendETag returns the ETag of an object after parts are appended to it. a summarizes the earlier parts, and is
+// updated for the next append. As in AWS, the ETag is "<MD5 of the parts' binary MD5s>-<number of parts>".
 func ExtendETag(a *ompb.Appends, parts ...*ompb.Part) (string, error) {
 	h := md5.New()
 	if len(a.EtagHash) > 0 { // the state of the MD5 after the earlier parts, which therefore need not be read

@@ -78,7 +78,8 @@ func (m *Minter) Write(id *commonpb.BlockID, length uint64, user string, expires
 	return m.mint(&dnpb.BlockToken{Block: id, Write: true, MaxLength: length, User: user}, expires)
 }
 
-// mint signs t. No token outlives its key.
+// mint fills in t's key id and expiry, and returns t as a signed token. The expiry is capped at that of the signing
+// key.
 func (m *Minter) mint(t *dnpb.BlockToken, expires time.Time) []byte {
 	if m.key.expires.Before(expires) {
 		expires = m.key.expires

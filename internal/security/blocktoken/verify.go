@@ -87,17 +87,19 @@ func (k *Keys) Verify(token []byte, use Use, now time.Time) error {
 	return nil
 }
 
-// covers reports whether the token is for the block of the use. Both must have the same container.
+// covers reports whether the token applies to the block that use accesses. It does not compare container ids.
+//
+// A token is either for one block or for a whole container. The latter permits listing and reading, but not writing.
 func covers(t *dnpb.BlockToken, use Use) bool {
-	// The local id 0 stands for the whole container. Such a token permits listing and reading, but never writing.
-	local := t.GetBlock().GetLocal()
+	tokenBlock := t.GetBlock().GetLocal()
+	isContainerToken := tokenBlock == 0
 	switch {
-	case use.Container:
-		return local == 0
+	case use.Container: // lists the container's blocks
+		return isContainerToken
 	case use.Write:
-		return local == use.Block.GetLocal() && local != 0
+		return tokenBlock == use.Block.GetLocal() && !isContainerToken
 	}
-	return local == use.Block.GetLocal() || local == 0
+	return tokenBlock == use.Block.GetLocal() || isContainerToken
 }
 
 // open checks that a token is authentic, and returns its content. A token consists of a version byte, the encoded

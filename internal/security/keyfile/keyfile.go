@@ -94,6 +94,8 @@ func LoadOrCreateList(path string) (keys [][]byte, created bool, err error) {
 	return loadOrCreate(path, ParseList)
 }
 
+// loadOrCreate reads and parses the key file at path. If there is no such file, it first creates one with a new key.
+// created reports whether this call has done so.
 func loadOrCreate[Keys any](path string, parse func(string) (Keys, error)) (keys Keys, created bool, err error) {
 	keys, err = load(path, parse)
 	if !errors.Is(err, fs.ErrNotExist) {

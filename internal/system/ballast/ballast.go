@@ -94,15 +94,15 @@ func Retry(path string, write func() error) error {
 	}
 }
 
-// Release frees some space for a write to path that has failed on a full disk, and reports whether it could. It shrinks
-// the nearest ballast file in the folders above path. failures counts the earlier calls for the same write, each of
-// which doubles the amount.
-func Release(path string, failures int) bool {
+// Release frees some space after a write to path has failed on a full disk, and reports whether it could. It shrinks
+// the nearest ballast file, a file that only reserves space, in the folders above path. The amount doubles with each
+// earlier attempt for the same write.
+func Release(path string, earlierAttempts int) bool {
 	const maxDoublings = 6 // up to 1 MiB at a time, because another program may take what is freed
-	step := int64(firstStep) << min(failures, maxDoublings)
+	bytesToFree := int64(firstStep) << min(earlierAttempts, maxDoublings)
 	for range depth {
 		path = filepath.Dir(path)
-		if shrink(filepath.Join(path, Name), step) {
+		if shrink(filepath.Join(path, Name), bytesToFree) {
 			return true
 		}
 	}

@@ -108,7 +108,8 @@ func (c *Conn) WriteRecords(secure *tls.Conn, p []byte) (int, error) {
 	return n + lastRecordLen, err
 }
 
-// Write sends a record, or adds it to the batch.
+// Write sends one TLS record. While more records are known to follow, it collects them in a batch, to save system
+// calls. The batch is sent with the last record, or when it reaches batchBytes.
 func (c *Conn) Write(record []byte) (int, error) {
 	more := c.moreRecordsFollow.Load() // WriteRecords has announced further records
 	if c.unsentBatch == nil {

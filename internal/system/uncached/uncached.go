@@ -25,7 +25,11 @@ func ReadFileIn(root *os.Root, name string) ([]byte, error) {
 	return read(root.Open, name, math.MaxInt64)
 }
 
-// ReadAt is like f.ReadAt. It leaves the mode of f unchanged, so others can use the file meanwhile.
+// ReadAt is like f.ReadAt, but bypasses the page cache if it can. It leaves the mode of f unchanged, so others can use
+// the file meanwhile.
+//
+// EIO is a real failure of the disk, and is returned. After any other error or a short read, ReadAt falls back to an
+// ordinary read.
 func ReadAt(f *os.File, p []byte, off int64) (int, error) {
 	skip := int(off % alignment) // direct I/O must begin at an aligned offset
 	buffer := alignedBuffer(skip + len(p))

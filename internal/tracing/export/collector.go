@@ -43,14 +43,14 @@ func newCollector(trusted *x509.CertPool, log zerolog.Logger) (*collector, error
 	}
 	c := &collector{url: address, headers: http.Header{"Content-Type": {"application/x-protobuf"}},
 		client: &http.Client{Timeout: 10 * time.Second, Transport: authorities.Transport(trusted)}, log: log}
-	if text := variable("TIMEOUT"); text != "" {
+	if text := otlpEnv("TIMEOUT"); text != "" {
 		ms, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
 			return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_TIMEOUT: %q is not a number of milliseconds", text)
 		}
 		c.client.Timeout = time.Duration(ms) * time.Millisecond
 	}
-	for pair := range strings.SplitSeq(variable("HEADERS"), ",") {
+	for pair := range strings.SplitSeq(otlpEnv("HEADERS"), ",") {
 		if name, value, ok := strings.Cut(pair, "="); ok {
 			if value, err = url.PathUnescape(strings.TrimSpace(value)); err != nil {
 				return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_HEADERS: %w", err)
@@ -61,20 +61,20 @@ func newCollector(trusted *x509.CertPool, log zerolog.Logger) (*collector, error
 	return c, nil
 }
 
-// variable returns the setting of exporters with that name: the one for traces, or else the one for
+// otlpEnv returns the setting of exporters with that name: the one for traces, or else the one for
 // all signals.
-func variable(name string) string {
+func otlpEnv(name string) string {
 	return cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), os.Getenv("OTEL_EXPORTER_OTLP_"+name))
 }
 
 // endpoint returns the URL for traces, nil if there is none.
 func endpoint() (*url.URL, error) {
-	address := variable("ENDPOINT")
+	address := otlpEnv("ENDPOINT")
 	disabled := strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true") || os.Getenv("OTEL_TRACES_EXPORTER") == "none"
 	if address == "" || disabled {
 		return nil, nil
 	}
-	if p := variable("PROTOCOL"); p != "" && p != "http/protobuf" {
+	if p := otlpEnv("PROTOCOL"); p != "" && p != "http/protobuf" {
 		return nil, fmt.Errorf(
 			"OTEL_EXPORTER_OTLP_PROTOCOL: %q is not supported; use http/protobuf, usually on port 4318", p)
 	}

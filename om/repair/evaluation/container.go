@@ -60,8 +60,8 @@ type Container struct {
 // after the fence.
 func (c *Container) IgnoresUnlistedBlocks() bool { return c.Info.Fenced || c.Fruitless }
 
-// AllMayLackBlocks reports whether a copy in the container's replica set has unexplained gaps, while no copy is proven
-// complete. All copies may then lack the same blocks, so callers must not take equal copies for complete ones.
+// AllMayLackBlocks reports whether the container's copies may all lack the same blocks, so that their being equal does
+// not prove them complete. That is the case if one copy has unexplained gaps, and no copy is known to be complete.
 func (c *Container) AllMayLackBlocks() bool {
 	anyHasGaps := false
 	for _, held := range c.Members() {
@@ -74,9 +74,9 @@ func (c *Container) AllMayLackBlocks() bool {
 	return anyHasGaps && !areGapsExplained
 }
 
-// mayNeedSurplus reports whether om knows of damage, so that a replica or shard outside the replica set may have the
+// hasKnownDamage reports whether om knows of damage, so that a replica or shard outside the replica set may have the
 // last good copy of a block.
-func (c *Container) mayNeedSurplus() bool {
+func (c *Container) hasKnownDamage() bool {
 	hasReportedDamage := c.Incomplete || c.Unrepaired
 	return hasReportedDamage || c.HasLostBlocks || c.AllMayLackBlocks()
 }

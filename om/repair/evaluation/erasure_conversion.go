@@ -69,9 +69,9 @@ func (c *Container) ShardBytes(s ompb.Scheme) uint64 {
 // RebuildBytes estimates the size of one of the shards that the container has now.
 func (c *Container) RebuildBytes() uint64 { return c.ShardBytes(c.Scheme()) }
 
-// Begun reports whether a conversion to scheme s has begun, that is, whether a usable stray shard of s exists. If s is
-// zero, it looks for a usable replica of an encoded container.
-func (c *Container) Begun(s ompb.Scheme) bool {
+// HasBegunConversionTo reports whether a usable stray shard of scheme s exists. If s is zero, it looks for a usable
+// replica of an encoded container.
+func (c *Container) HasBegunConversionTo(s ompb.Scheme) bool {
 	if s.Shards() == 0 {
 		isUsable := func(r Replica) bool { return Shard{Replica: r}.usable() }
 		return c.Info.Encoding != nil && slices.ContainsFunc(c.Replicas, isUsable)
@@ -138,8 +138,9 @@ func (ev *evaluator) advanceConversion() Wait {
 // deferredConversionStatus returns the status of a container whose conversion cannot advance in this round: ForTurn,
 // which shows it as queued, or "" if no conversion is expected.
 func (ev *evaluator) deferredConversionStatus() Wait {
-	// While its wanted scheme is unknown, a container that still has replicas is presumed to await erasure coding.
-	mayNeedEncoding := ev.Goal.Unknown && ev.Info.Encoding == nil
+	// The goal is unknown until the container's buckets have been looked up. They may well call for erasure coding.
+	isErasureCoded := ev.Info.Encoding != nil
+	mayNeedEncoding := ev.Goal.Unknown && !isErasureCoded
 	if ev.needsConversion() || mayNeedEncoding {
 		return ForTurn
 	}
@@ -183,7 +184,7 @@ func (ev *evaluator) beginConversion() Wait {
 		return ForDatanodes
 	}
 
-	if ev.Wanted.Shards() == 0 {
+	if wantsReplicas := ev.Wanted.Shards() == 0; wantsReplicas {
 		ev.convertToReplicas()
 	} else {
 		ev.convertToShards()
@@ -206,7 +207,7 @@ func (ev *evaluator) convertToShards() {
 }
 
 // hasTargets reports whether datanodes can take the wanted scheme, or have already begun to.
-func (ev *evaluator) hasTargets() bool { return ev.Goal.Fits || ev.Begun(ev.Wanted) }
+func (ev *evaluator) hasTargets() bool { return ev.Goal.Fits || ev.HasBegunConversionTo(ev.Wanted) }
 
 // convertible reports whether the container is in good enough condition to be rewritten in another redundancy scheme.
 // fenced says whether to assume that om refuses further commits of blocks in the container.
@@ -217,8 +218,8 @@ func (ev *evaluator) convertible(fenced bool) bool {
 	case ev.Info.InBackup():
 		return ev.canFetch() // the only copy is in the backup, which must be available as the source
 	case ev.Info.Encoding != nil:
-		// Unlike replicas, shards may be converted while some are lost. How many depends on the fence, because a block
-		// that is still to be committed may not have reached all shards.
+		// An erasure-coded container may be converted with some shards lost. Without the fence, the check must also
+		// allow for uncommitted blocks, which may not have reached all shards.
 		return ev.hasEnoughShardsToConvert(fenced)
 	default:
 		return ev.isHealthyAndIdle()

@@ -93,12 +93,12 @@ func (n Node) leaving() bool {
 type evaluator struct {
 	*Container
 	Verdict
-	allAgree       bool // all present replicas, at least two, have the same content
-	onlyOnePresent bool // there is only one present replica
-	members        []Replica
-	nonMembers     []Replica // living nodes that report the container without being members
-	livingHolders  int       // living nodes that report the container, members or not
-	hasBlocks      bool      // at least one of the living holders has blocks
+	allAgree        bool // all present replicas, at least two, have the same content
+	onlyOnePresent  bool // there is only one present replica
+	members         []Replica
+	nonMembers      []Replica // living nodes that report the container without being members
+	reachableCopies int       // living nodes that report the container, members or not
+	hasBlocks       bool      // at least one of the living holders has blocks
 
 	soundCount       int // members in service
 	presumedIntact   int // members in service, without those being repaired
@@ -114,10 +114,11 @@ func Evaluate(c Container) Verdict {
 	ev := &evaluator{Container: &c}
 	ev.countReplicas()
 
+	isErasureCoded := c.Info.Encoding != nil
 	switch {
 	case c.Info.State == dnpb.ContainerState_OPEN, c.Info.State == dnpb.ContainerState_CLOSING:
 		ev.evaluateOpen()
-	case c.Info.Encoding != nil:
+	case isErasureCoded:
 		ev.evaluateEncoded()
 	default:
 		ev.evaluateClosed()
@@ -156,7 +157,7 @@ func (ev *evaluator) classifyCopies() {
 		}
 
 		if held.isReachable() {
-			ev.livingHolders++
+			ev.reachableCopies++
 			ev.hasBlocks = ev.hasBlocks || held.Report.Blocks > 0
 		}
 	}
@@ -258,7 +259,7 @@ func (ev *evaluator) evaluateOpen() {
 // allCopiesAreOnDeadNodes reports whether every node of the replica set is dead, and no other node has the container.
 func (ev *evaluator) allCopiesAreOnDeadNodes() bool {
 	isOnLivingNode := func(r Replica) bool { return !r.is(dead) }
-	return !slices.ContainsFunc(ev.members, isOnLivingNode) && ev.livingHolders == 0
+	return !slices.ContainsFunc(ev.members, isOnLivingNode) && ev.reachableCopies == 0
 }
 
 // lossState says how sure om is that a container has lost a replica, or a part of one.

@@ -21,7 +21,7 @@ func (ev *evaluator) deleteLeftovers() {
 		}
 	}
 
-	if ev.Info.Encoding == nil {
+	if isReplicated := ev.Info.Encoding == nil; isReplicated {
 		return // deleteNonMembers handles the surplus replicas of a replicated container
 	}
 	if isConverting && ev.Wanted.Shards() == 0 {
@@ -61,7 +61,7 @@ func (ev *evaluator) replacesLeavingMember(stray Shard) bool {
 // hasFullRedundancy reports whether the container has all its replicas or shards, and each is sound: closed, on a
 // healthy node, and with confirmed content. The container's old copies are deleted only then.
 func (ev *evaluator) hasFullRedundancy() bool {
-	if ev.Info.Encoding == nil {
+	if isReplicated := ev.Info.Encoding == nil; isReplicated {
 		return ev.soundCount >= max(ev.Factor, 1)
 	}
 	for _, shard := range ev.Shards {
@@ -84,7 +84,7 @@ func (ev *evaluator) isProvenComplete() bool {
 	if !ev.hasFullRedundancy() {
 		return false
 	}
-	if ev.mayNeedSurplus() {
+	if ev.hasKnownDamage() {
 		return false // damage has been reported, so the last good copy of a block may be outside the replica set
 	}
 	// Copies with equal contents could all lack the same block, so each must have been compared with om's list.
@@ -94,9 +94,9 @@ func (ev *evaluator) isProvenComplete() bool {
 
 // isEmptyForGood reports whether no client will ever again need a block of a container that has none in use now.
 func (ev *evaluator) isEmptyForGood() bool {
-	// Clients may go on reading the shards of deleted objects for a while. Once that is over, dropEncoding clears the
-	// encoding. So the encoding tells whether shards may still have readers. Replicas do not matter here: the caller
-	// deletes none from a container without an encoding.
+	// Clients may go on reading the shards of deleted objects for a while. The container keeps its erasure coding
+	// layout (Encoding) until that time is over. Only shards matter here: the surplus replicas of a container without
+	// that layout are left to deleteNonMembers.
 	mayHaveReaders := ev.Info.Encoding != nil
 	// A slow writer may commit a new block until om has fenced the container against further commits.
 	mayHaveWriters := !ev.Info.Fenced

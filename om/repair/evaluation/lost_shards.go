@@ -291,7 +291,7 @@ func (ev *evaluator) dropEncoding() {
 		return
 	}
 
-	// A Switch without an encoding makes the container replicated. The metadata does not allow an empty replica set.
+	// Switch to replication. One node stays listed, only because the metadata does not allow an empty replica set.
 	ev.addAction(Action{Kind: Switch, Nodes: []string{ev.nodeToKeepWhenEmpty()}})
 }
 
@@ -299,8 +299,8 @@ func (ev *evaluator) dropEncoding() {
 func (ev *evaluator) purgeUncommittedBlocks() {
 	ev.closeShards()
 
-	// A datanode removes such blocks when it compares its shard with om's list of blocks, but only if om has fenced
-	// the container against further commits. Until then, extra comparisons would remove nothing.
+	// A datanode removes such blocks when it compares its shard with om's list of blocks, but only once the container
+	// is fenced (refuses further commits). So only then is a change in a shard worth an extra comparison.
 	var compare whenToCompare
 	if ev.Info.Fenced {
 		compare.ifContentChanged = true

@@ -36,7 +36,7 @@ func (ev *evaluator) trimAndSpread() {
 	}
 	// Nodes that have left the replica set still have their replicas on disk. Keep those while the container is
 	// damaged, because they may hold the last good copy of a block.
-	if !ev.mayNeedSurplus() {
+	if !ev.hasKnownDamage() {
 		ev.deleteNonMembers()
 	}
 }
@@ -57,7 +57,7 @@ func (ev *evaluator) removeUselessMembers() (removedAny bool) {
 // deleteNonMembers deletes replicas on nodes that are not members of the replica set, if the members certainly hold all
 // of their blocks. Replicas of preserved containers and those on nodes that leave service are kept.
 func (ev *evaluator) deleteNonMembers() {
-	if ev.Info.Preserved {
+	if ev.Info.Preserved { // any replica may have blocks that om has lost track of in a recovery
 		return
 	}
 	for _, r := range ev.nonMembers {

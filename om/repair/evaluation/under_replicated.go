@@ -41,7 +41,7 @@ func (ev *evaluator) healthOfReplicas() Health {
 	switch {
 	case !ev.HasListedBlocks && !mayGetCommit:
 		return Empty
-	case ev.livingHolders == 0 && !ev.anyMemberUnreported():
+	case ev.reachableCopies == 0 && !ev.anyMemberUnreported():
 		return Missing
 	case !ev.anyGood():
 		return Unhealthy
@@ -130,10 +130,11 @@ func (ev *evaluator) nodesToReplace() (nodes []string) {
 	return nodes
 }
 
-// orderCopies orders n copies, to nodes that still have an old replica if possible, else to nodes of the
-// caller's choice. Each copy replaces the least useful member of the replica set.
+// orderCopies orders n new replicas of the container. It prefers nodes that still have an old replica outside the
+// replica set. For the other copies, Node stays empty, and the planner chooses one. While the replica set has nodes
+// that should be replaced, each copy takes over from one of them.
 func (ev *evaluator) orderCopies(n int) {
-	if ev.livingHolders == 0 { // no living node has the container
+	if ev.reachableCopies == 0 { // no living node has the container
 		return
 	}
 	toReplace := ev.nodesToReplace()
@@ -236,16 +237,16 @@ func (ev *evaluator) surplusMayHaveUniqueBlocks() bool {
 	return slices.ContainsFunc(ev.nonMembers, func(surplus Replica) bool { return !ev.isDispensable(surplus) })
 }
 
-// hasCopiesToGiveUp reports whether a container has old shards or replicas that om intends to get rid of.
+// hasCopiesToGiveUp reports whether om intends to delete other copies of a replicated container that has just one
+// usable replica in its replica set.
 func (ev *evaluator) hasCopiesToGiveUp() bool {
-	// The container is replicated, so shards are no part of its replica set, however few replicas it has.
+	// Shards are never part of a replica set, so they are always surplus.
 	if hasLeftoverShards := len(ev.Strays) > 0; hasLeftoverShards {
 		return true
 	}
 
-	// The caller has found just one usable replica in the replica set. Any other replica is surplus only if the
-	// replication factor is met. For example, a container with a factor of one has moved, and its old node still has a
-	// replica.
+	// A second replica is surplus only if the replication factor is met. For example, a container with a factor of one
+	// has moved, and its old node still has a replica.
 	meetsFactor := ev.presumedIntact >= ev.Factor
 	knownReplicas := len(ev.members) + len(ev.nonMembers) // usable or not, inside or outside the replica set
 	return meetsFactor && knownReplicas > 1
@@ -261,7 +262,8 @@ type whenToCompare struct {
 // selects the copies that are due. The order is a Repair, because the node also fetches whatever it finds missing.
 func (ev *evaluator) orderComparisons(when whenToCompare) {
 	if ev.AllMayLackBlocks() {
-		// Normally, copies with equal contents confirm each other. These copies may all lack the same blocks.
+		// The copies may all lack the same blocks, so their agreement proves nothing. Compare every copy whose present
+		// content has not been compared yet.
 		when.ifContentChanged = true
 	}
 	for _, held := range ev.members {
@@ -273,8 +275,7 @@ func (ev *evaluator) orderComparisons(when whenToCompare) {
 
 // isDue reports whether a replica or shard has to be compared with om's list of blocks now.
 func (when whenToCompare) isDue(held Replica) bool {
-	wasEverCompared := held.Compared
-	if when.atLeastOnce && !wasEverCompared {
+	if when.atLeastOnce && !held.Compared {
 		return true
 	}
 	isUnchangedSinceComparison := held.Verified
@@ -287,8 +288,8 @@ func (when whenToCompare) isDue(held Replica) bool {
 
 // otherSourceCount returns how many living nodes report the container, apart from the node of the given replica.
 func (ev *evaluator) otherSourceCount(replica Replica) int {
-	if replica.isReachable() { // then livingHolders includes it
-		return ev.livingHolders - 1
+	if replica.isReachable() { // then reachableCopies includes it
+		return ev.reachableCopies - 1
 	}
-	return ev.livingHolders
+	return ev.reachableCopies
 }

@@ -44,12 +44,12 @@ func NewOffers() *Offers {
 // move away from each of its datanodes.
 func (o *Offers) Add(c *evaluation.Container, v evaluation.Verdict) {
 	// Copies outside the replica set will soon be deleted, so they must not make their datanodes look full.
-	for _, old := range allCopies(c) {
-		if !old.Member {
-			o.bytesToDelete[old.Node.ID] += bytesOnDisk(old.Replica)
+	for _, held := range allCopies(c) {
+		if isInReplicaSet := held.Member; !isInReplicaSet {
+			o.bytesToDelete[held.Node.ID] += bytesOnDisk(held.Replica)
 		}
 	}
-	if c.Info.State != dnpb.ContainerState_CLOSED || copyBytes(c) == 0 {
+	if c.Info.State != dnpb.ContainerState_CLOSED || copyBytes(c) == 0 { // moving an empty container frees nothing
 		return
 	}
 	isSettled := v.Health == evaluation.Healthy && len(v.Actions) == 0
@@ -115,9 +115,9 @@ func (u utilization) isUneven(threshold float64) bool {
 	return false
 }
 
-// fullestWithOffer returns the fullest datanode that is fuller than the mean and has a container that may move, or "".
+// fullestWithMovable returns the fullest datanode that is fuller than the mean and has a movable container, or "".
 // offers lists the movable containers by datanode.
-func (u utilization) fullestWithOffer(offers map[string][]*evaluation.Container) (fullest string) {
+func (u utilization) fullestWithMovable(offers map[string][]*evaluation.Container) (fullest string) {
 	most := u.mean
 	for id, list := range offers {
 		share := u.share[id]
@@ -134,13 +134,13 @@ func (u utilization) fullestWithOffer(offers map[string][]*evaluation.Container)
 // balance plans moves that even out how full the datanodes are, and records the outcome in p.Balancing.
 func (p *plan) balance(request *Balance) {
 	usage := p.utilization(request.Offers.bytesToDelete)
-	hasRunningMoves := len(p.load.moves) > 0
+	hasRunningMoves := len(p.load.balancerMoves) > 0
 	if !usage.isUneven(request.Threshold) {
 		p.Balancing.Balanced = !hasRunningMoves // the goal is reached when the last move has ended
 		return
 	}
 
-	for _, move := range p.load.moves { // plan as if the running moves had finished
+	for _, move := range p.load.balancerMoves { // plan as if the running moves had finished
 		usage.shift(move.Replaces, move.Node, move.Bytes)
 	}
 	anyPostponed := p.planMoves(request, usage)
@@ -157,7 +157,7 @@ func (p *plan) balance(request *Balance) {
 // turn, which matters because an upload needs space on several.
 func (p *plan) planMoves(request *Balance, usage utilization) (anyPostponed bool) {
 	movable := maps.Clone(request.Offers.byNode) // each datanode's containers that have not been tried yet
-	for from := usage.fullestWithOffer(movable); from != ""; from = usage.fullestWithOffer(movable) {
+	for from := usage.fullestWithMovable(movable); from != ""; from = usage.fullestWithMovable(movable) {
 		container := movable[from][0]
 		movable[from] = movable[from][1:]
 
@@ -179,14 +179,15 @@ func (p *plan) planMoves(request *Balance, usage utilization) (anyPostponed bool
 
 // move plans to move a replica or a shard, and reports whether that is possible now.
 func (p *plan) move(c *evaluation.Container, from, to string) bool {
-	// The failure domain of one replica or shard depends on those of the others, so only one moves at a time.
+	// Which machine or rack is safe for a copy depends on where the container's other copies are. So only one of them
+	// moves at a time.
 	if len(p.load.pendingWrites(c.Info.Id)) > 0 {
 		return false
 	}
 	a := evaluation.Action{Kind: evaluation.Copy, Node: to, Replaces: from}
-	if c.Info.Encoding != nil {
+	if isErasureCoded := c.Info.Encoding != nil; isErasureCoded {
 		a.Kind = evaluation.Rebuild
-		a.Shard = slices.Index(c.Info.Nodes, from)
+		a.Shard = slices.Index(c.Info.Nodes, from) // Nodes[i] holds shard i
 	}
 	s := p.newCopy(c, a)
 	if s == nil {

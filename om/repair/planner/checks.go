@@ -31,15 +31,15 @@ type CheckSteps struct {
 
 // Damage is the bad blocks of one replica or shard.
 type Damage struct {
-	Container evaluation.Container
-	Node      string   // a member of the container
-	Locals    []uint64 // of the blocks
-	Check     *Check   // of the container, if one is pending
+	Container   evaluation.Container
+	Node        string   // a member of the container
+	BadBlockIDs []uint64 // of the blocks
+	Check       *Check   // of the container, if one is pending
 }
 
-// replaceBlocks plans the repair of the bad blocks in one replica or shard. The repair may also be left to a later
+// repairBadBlocks plans the repair of the bad blocks in one replica or shard. The repair may also be left to a later
 // round, or be recorded as impossible in p.Irreparable.
-func (p *plan) replaceBlocks(damage Damage) {
+func (p *plan) repairBadBlocks(damage Damage) {
 	container := &damage.Container
 	if p.Datanodes[damage.Node].Health == fleet.Dead {
 		return // either the datanode comes back, or its whole copy is replaced
@@ -53,7 +53,7 @@ func (p *plan) replaceBlocks(damage Damage) {
 	}
 	// The order is useful even if there is no other copy to read from. The datanode then verifies the blocks, and
 	// reports which of them are lost.
-	p.repair(container, damage.Node, damage.Locals)
+	p.repair(container, damage.Node, damage.BadBlockIDs)
 }
 
 // awaitsBackup reports whether a datanode is due to repair its copy of a container from the backup, as part of this
@@ -196,8 +196,9 @@ func (p *plan) isAnyTargetBusy() bool {
 	})
 }
 
-// recreateLostCopies plans a new shard for each shard on a dead datanode. A replicated container gets one new replica,
-// if all its datanodes are dead. The caller adds the backup as a source to these steps.
+// recreateLostCopies plans where to write a container that is being restored from the backup. An erasure-coded
+// container gets a new shard for each shard on a dead datanode. A replicated container gets one new replica, if all its
+// datanodes are dead.
 func (p *plan) recreateLostCopies(container *evaluation.Container) {
 	for i, shard := range container.Shards {
 		if shard.Node.Health == fleet.Dead && !slices.Contains(container.Rebuilding, i) {
@@ -206,7 +207,8 @@ func (p *plan) recreateLostCopies(container *evaluation.Container) {
 	}
 
 	isAlive := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
-	if container.Info.Encoding != nil || slices.ContainsFunc(container.Members(), isAlive) {
+	isErasureCoded := container.Info.Encoding != nil
+	if isErasureCoded || slices.ContainsFunc(container.Members(), isAlive) {
 		return
 	}
 	// The new replica replaces none of the dead datanodes, because they may return with blocks that the backup lacks.

@@ -66,7 +66,7 @@ func (p *plan) conversionSteps(container *evaluation.Container, actions []evalua
 	for level := lowestLevel; level <= maxLevel; level++ {
 		targets := p.conversionTargets(container, scheme, level, reason)
 		var steps []*Step
-		if scheme.Shards() > 0 {
+		if isErasureCoded := scheme.Shards() > 0; isErasureCoded {
 			steps = p.encodingSteps(container, actions[0], targets) // one action stands for all shards
 		} else {
 			steps = p.replicaSteps(container, actions, targets)
@@ -147,7 +147,7 @@ func (p *plan) encodingSteps(container *evaluation.Container, action evaluation.
 			continue
 		}
 		step := &Step{Action: write, Container: container.Info.Id, Converts: true}
-		if holder == "" {
+		if needsNode := holder == ""; needsNode {
 			step.Node = chosen[next%len(chosen)].ID
 			step.Bytes = container.ShardBytes(scheme)
 			next++

@@ -139,14 +139,15 @@ func (p *plan) newCopy(container *evaluation.Container, action evaluation.Action
 	}
 
 	// A target with an old copy can do without sources: the step then just verifies that copy.
-	if !hasSomethingToRead(step, targetHasCopy) || !p.mayOrder(step) {
+	if !mayHaveSource(step, targetHasCopy) || !p.mayOrder(step) {
 		return nil
 	}
 	return step
 }
 
-// hasSomethingToRead reports whether a step that writes a replica or shard can get the data from anywhere.
-func hasSomethingToRead(step *Step, targetHasCopy bool) bool {
+// mayHaveSource reports whether a step that writes a replica or shard may have somewhere to get the data from:
+// another datanode, an old copy on its target, or the backup.
+func mayHaveSource(step *Step, targetHasCopy bool) bool {
 	if len(step.Sources) > 0 {
 		return true
 	}
@@ -155,8 +156,7 @@ func hasSomethingToRead(step *Step, targetHasCopy bool) bool {
 		// with its old disk but a new id, and has to join the replica set again.
 		return true
 	}
-	// For a shard, the sources are not final yet: fetchFromBackup plans its steps first, and adds the backup to them
-	// afterwards. So such a step must not be rejected here.
+	// A shard may yet come from the backup, which is added to step.Sources only later, by fetchFromBackup.
 	writesShard := step.Kind != evaluation.Copy
 	return writesShard
 }
@@ -171,8 +171,7 @@ func (p *plan) repairAgain(container *evaluation.Container, node string) {
 	if !mayRetry {
 		return
 	}
-	repair := repairOf(container, node)
-	if hasSource := len(p.sources(container, repair)) > 0; hasSource {
+	if sources := p.sources(container, repairOf(container, node)); len(sources) > 0 {
 		p.repairAllBlocks(container, node)
 	}
 }
@@ -252,21 +251,28 @@ func isHandedOver(c *evaluation.Container, old evaluation.Shard) bool {
 	})
 }
 
-// rank is lower for a better source. Each drawback outweighs all that come before it: more orders that read from the
-// datanode, a log that is not closed, a damaged log, a stale datanode, and the backup.
+// rank rates a replica as the source of a transfer. Lower is better. Each penalty exceeds the sum of the smaller ones,
+// so the most serious drawback decides, and the datanode's current load only breaks ties.
 func (p *plan) rank(r evaluation.Replica) int {
-	rank := min(p.load.transfersFrom[r.Node.ID], 1000)
+	const (
+		maxLoadPenalty       = 1000
+		notClosedPenalty     = 2000
+		damagedPenalty       = 4000
+		unhealthyNodePenalty = 8000
+		backupPenalty        = 16000
+	)
+	rank := min(p.load.transfersFrom[r.Node.ID], maxLoadPenalty)
 	if r.Report.GetState() != dnpb.ContainerState_CLOSED {
-		rank += 2000
+		rank += notClosedPenalty
 	}
 	if r.Report.GetState() == dnpb.ContainerState_UNHEALTHY {
-		rank += 4000
+		rank += damagedPenalty
 	}
 	if r.Node.Health != fleet.Healthy {
-		rank += 8000
+		rank += unhealthyNodePenalty
 	}
 	if r.Node.ID == ompb.BackupNode {
-		rank += 16000
+		rank += backupPenalty
 	}
 	return rank
 }

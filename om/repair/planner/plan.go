@@ -57,12 +57,13 @@ func (c *Cluster) newPlan(r Request) *plan {
 	return &plan{Cluster: c, Request: r, load: c.Running.clone(), freed: map[string]uint64{}}
 }
 
-// Plan returns the steps for a request. It changes neither the cluster nor the request.
+// Plan decides which work the datanodes get next. It plans the most urgent work first: repairs of single blocks,
+// repairs of whole containers, conversions to another redundancy scheme, and balancing. It modifies neither c nor r.
 func (c *Cluster) Plan(r Request) Result {
 	p := c.newPlan(r)
 	p.freeing = nodesFreeingSpace(r.Findings)
 	for _, d := range r.Damage {
-		p.replaceBlocks(d)
+		p.repairBadBlocks(d)
 	}
 	findings := mostUrgentFirst(r.Findings)
 	for _, f := range findings {
@@ -77,8 +78,8 @@ func (c *Cluster) Plan(r Request) Result {
 	return p.Result
 }
 
-// mostUrgentFirst orders findings by how many more replicas or shards their containers can lose. Among equal ones the
-// largest come first, because small ones still fit into the gaps that those leave.
+// mostUrgentFirst sorts findings so that the containers that can afford the fewest further losses (Verdict.Spare) come
+// first. Ties go to the larger container, because small ones can still fit into the disk space that is left afterwards.
 func mostUrgentFirst(findings []Finding) []*Finding {
 	sorted := make([]*Finding, len(findings))
 	sizes := make(map[*Finding]uint64, len(findings))

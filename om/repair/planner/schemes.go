@@ -108,7 +108,8 @@ func (l *layout) largestShardOn(nodes []Datanode, maxLevel diskspace.Level) int6
 // LeastExposure returns the lowest exposure that the shards of a scheme can have on the datanodes in service.
 func (c *Cluster) LeastExposure(scheme ompb.Scheme) int { return c.layout(scheme).leastExposure }
 
-// Fits reports whether the datanodes can take a container if it is converted to newScheme.
+// Fits reports whether the cluster has enough datanodes to convert a container to newScheme and, if the conversion is
+// optional, enough free space.
 func (c *Cluster) Fits(container *evaluation.Container, newScheme ompb.Scheme) bool {
 	if !c.layout(newScheme).hasEnoughNodes {
 		return false
@@ -143,8 +144,7 @@ func (c *Cluster) ChooseScheme(container *evaluation.Container, wanted ompb.Sche
 		wanted = wanted.Copies()
 	}
 
-	// Two kinds of conversion save space but add no safety: widening the stripes, as from 2+2 to 4+2, and encoding
-	// replicas that are just as safe. A widening that is already under way does not count, because it must be finished.
+	// Widening means more data shards with the same parity, as from 2+2 to 4+2. It saves space, but adds no safety.
 	widens := c.wouldBeginWidening(container, wanted)
 	onlySavesSpace := widens || replacesEquallySafeReplicas(current, wanted)
 	hasLittleData := blocks > 0 && bytes < minBytes
@@ -183,7 +183,7 @@ func areSmallBlocks(totalBytes, blocks uint64) bool {
 // 4+2, and the conversion has not begun. A conversion that has begun is finished, whatever the free space is now.
 func (c *Cluster) wouldBeginWidening(container *evaluation.Container, wanted ompb.Scheme) bool {
 	current := container.Scheme()
-	hasBegun := c.Running.Converts(container.Info.Id) || container.Begun(wanted)
+	hasBegun := c.Running.Converts(container.Info.Id) || container.HasBegunConversionTo(wanted)
 	isOnlyWider := current.Parity == wanted.Parity && current.Data < wanted.Data
 	return isOnlyWider && !hasBegun
 }

@@ -7,14 +7,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 )
 
-// addShortfalls records which repairs will have to wait for space, according to the writes that p has simulated. Their
-// containers go into forecast.Waiting, and the bytes that each datanode lacks into forecast.Shortfalls.
+// addShortfalls completes a forecast that already says whether the repairs fit as a whole. From the writes that p has
+// simulated, it adds which containers must wait for space (Waiting), and how much each datanode lacks (Shortfalls).
 func (p *plan) addShortfalls(forecast *Forecast) {
 	forecast.Waiting = map[uint64]bool{}
 	missing := map[string]int64{}
 	for _, write := range p.writes {
-		// A write has to wait if it would make its disk fuller than permitted. That limit depends on whether the
-		// repairs fit as a whole, which the caller has already entered in forecast.
+		// A write has to wait if it would make its disk fuller than the forecast permits.
 		maxLevel := p.maxFillLevel(write, *forecast)
 		if write.levelNeeded <= maxLevel {
 			continue

@@ -117,7 +117,8 @@ func (l *Load) reasonToWrite(container *evaluation.Container) writeReason {
 	}
 
 	isUnavailable := func(r evaluation.Replica) bool { return r.Node.State != ompb.InService || !isSound(r) }
-	hasTooFewReplicas := container.Info.Encoding == nil && len(replicaSet) < container.Factor
+	isErasureCoded := container.Info.Encoding != nil
+	hasTooFewReplicas := !isErasureCoded && len(replicaSet) < container.Factor
 	if slices.ContainsFunc(replicaSet, isUnavailable) || hasTooFewReplicas {
 		return forRepair
 	}
@@ -222,7 +223,7 @@ func (f Forecast) conversionWork(reason writeReason, container *evaluation.Conta
 	replicas int) diskspace.Work {
 	isAffordableRepair := f.fits(reason) // the forecast has found space for all repairs of this kind
 	switch {
-	case reason == forUrgentRepair, container.Begun(to), isAffordableRepair:
+	case reason == forUrgentRepair, container.HasBegunConversionTo(to), isAffordableRepair:
 		// The conversion has to be finished, so it may fill a disk as far as uploads may.
 		return diskspace.NeededConversion
 	case overhead(to, replicas) <= overhead(container.Scheme(), container.Factor):

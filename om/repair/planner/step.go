@@ -59,11 +59,11 @@ type Load struct {
 	transfers                  int               // in the whole cluster
 	incoming                   map[string]uint64 // bytes that orders are going to write, by datanode
 
-	copies      map[uint64][]*Step // by container
-	rebuilds    map[uint64][]*Step // by container, without those of conversions
-	moves       []*Step            // of the balancer
-	converting  map[string]bool    // datanodes that carry out a conversion
-	conversions map[uint64]bool    // containers that are being converted
+	copies        map[uint64][]*Step // by container
+	rebuilds      map[uint64][]*Step // by container, without those of conversions
+	balancerMoves []*Step            // of the balancer
+	converting    map[string]bool    // datanodes that carry out a conversion
+	conversions   map[uint64]bool    // containers that are being converted
 }
 
 // NewLoad returns a load without orders.
@@ -82,15 +82,15 @@ func (l *Load) clone() *Load {
 		Busy: maps.Clone(l.Busy), taken: maps.Clone(l.taken),
 		transfersTo: maps.Clone(l.transfersTo), transfersFrom: maps.Clone(l.transfersFrom), transfers: l.transfers,
 		incoming: maps.Clone(l.incoming),
-		copies:   maps.Clone(l.copies), rebuilds: maps.Clone(l.rebuilds), moves: l.moves,
+		copies:   maps.Clone(l.copies), rebuilds: maps.Clone(l.rebuilds), balancerMoves: l.balancerMoves,
 		converting: maps.Clone(l.converting), conversions: maps.Clone(l.conversions),
 	}
 }
 
-// with is like append, but never writes to the array of steps, which clones share.
-func with(steps []*Step, s *Step) []*Step { return append(steps[:len(steps):len(steps)], s) }
+// appendToCopy is like append, but never writes to the array of steps, which clones share.
+func appendToCopy(steps []*Step, s *Step) []*Step { return append(steps[:len(steps):len(steps)], s) }
 
-// Add counts a running or planned order in the load of its target, its first source and its container.
+// Add records a running or planned step, so that the planner neither repeats it nor overloads its datanodes.
 func (l *Load) Add(s *Step) {
 	l.taken[replica{s.Container, s.Node}] = true
 	l.Busy[s.Container] = true
@@ -103,17 +103,18 @@ func (l *Load) Add(s *Step) {
 		l.incoming[s.Node] += s.Bytes
 	}
 	if s.Kind == evaluation.Copy {
-		l.copies[s.Container] = with(l.copies[s.Container], s) // appends without changing clones of l
+		l.copies[s.Container] = appendToCopy(l.copies[s.Container], s)
 	}
+	// A conversion to another scheme uses Rebuild steps too, but those restore no shard of the present scheme.
 	if s.Kind == evaluation.Rebuild && !s.Converts {
-		l.rebuilds[s.Container] = with(l.rebuilds[s.Container], s)
+		l.rebuilds[s.Container] = appendToCopy(l.rebuilds[s.Container], s)
 	}
 	if s.Converts {
 		l.converting[s.Node] = true
 		l.conversions[s.Container] = true
 	}
 	if s.Balances {
-		l.moves = with(l.moves, s)
+		l.balancerMoves = appendToCopy(l.balancerMoves, s)
 	}
 }
 

@@ -172,11 +172,11 @@ func oneIf(condition bool) int {
 
 // isSafer reports whether a new copy would protect a container better against the loss of a machine or rack.
 //
-// A new replica is judged by its failure domain, target, and by the domains of the otherCopies. A new shard replaces a
-// known shard, so the caller has already rated the resulting risk as exposureAfter; lower is safer.
+// For a replicated container, target is the failure domain of the new copy, and otherCopies are those of the rest. For
+// an erasure-coded container, only exposureAfter counts: its risk score with the new shard, where lower is safer.
 func isSafer(container *evaluation.Container, otherCopies []fleet.FailureDomain, target fleet.FailureDomain,
 	exposureAfter int) bool {
-	if container.Info.Encoding == nil {
+	if isReplicated := container.Info.Encoding == nil; isReplicated {
 		// Only a later round decides which replica the new one replaces, so Safer tries each of them.
 		return fleet.Safer(otherCopies, target)
 	}
@@ -219,8 +219,7 @@ func (p *plan) mayHold(container *evaluation.Container, node Datanode) bool {
 	if writesShard := container.Info.Encoding != nil; writesShard {
 		return true // a shard can be stored next to a leftover replica
 	}
-	// A new replica would have to build on the leftover. But Evaluate picks the reusable leftovers before the planner
-	// gets to choose, so a leftover that turns up here is unfit.
+	// A new replica would have to reuse the leftover. If that were possible, Evaluate would have picked it already.
 	return !hasReplica(container, node.ID)
 }
 
@@ -230,7 +229,7 @@ func hasReplica(c *evaluation.Container, node string) bool {
 
 // copyBytes estimates the size of one more replica or shard of a container.
 func copyBytes(container *evaluation.Container) uint64 {
-	if container.Info.Encoding != nil {
+	if isErasureCoded := container.Info.Encoding != nil; isErasureCoded {
 		return container.RebuildBytes()
 	}
 

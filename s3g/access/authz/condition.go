@@ -90,7 +90,7 @@ func parseConditions(n *node, kind policyKind, hasVariables bool) ([]condition, 
 		}
 		for _, kv := range f.value.fields {
 			c := withOperator
-			err := c.read(&kv, kind, hasVariables)
+			err := c.parseKeyAndValues(&kv, kind, hasVariables)
 			if err == nil && kind.minio {
 				err = c.adaptToMinIO(f.name, kv.name)
 			}
@@ -126,8 +126,8 @@ func parseOperator(name string) (c condition, ok bool) {
 	return c, ok
 }
 
-// read sets the key and the values of c from a field such as "s3:prefix": ["a/", "b/"].
-func (c *condition) read(kv *field, kind policyKind, hasVariables bool) error {
+// parseKeyAndValues sets the key and the values of c from a field such as "s3:prefix": ["a/", "b/"].
+func (c *condition) parseKeyAndValues(kv *field, kind policyKind, hasVariables bool) error {
 	c.key = strings.ToLower(kv.name)
 	ofAnyService := kind.ofIAM && strings.Contains(c.key, ":") // policies of IAM are not limited to the keys of S3
 	if !knownKey(c.key) && !ofAnyService {
@@ -260,7 +260,8 @@ func (c *condition) accepts(v string, q *Question, allow bool) bool {
 
 func isBool(v string) bool { return strings.EqualFold(v, "true") || strings.EqualFold(v, "false") }
 
-// compared returns the operator that compares parsed values. accepts says which results of compare meet the condition.
+// compared builds a condition operator for ordered values, such as NumericLessThan. The operator parses the values of
+// the request and the policy, compares them, and passes the result to accepts: for "less than", that tests c < 0.
 func compared[T any](parse func(string) (T, bool), compare func(request, policy T) int,
 	accepts func(c int) bool) operator {
 	return operator{

@@ -69,8 +69,8 @@ func knownKey(key string) bool {
 	return ofS3 || strings.HasPrefix(key, "aws:")
 }
 
-// CheckDenials returns an error if checkDenyCanApply finds a mistake that keeps a Deny from applying. Call it before
-// storing a policy, because the author would otherwise rely on a protection that does not exist.
+// CheckDenials returns an error if a Deny statement could never apply, for example because it tests a condition key
+// that its actions never have. Call it before storing a policy, so that nobody relies on such a statement.
 func (p *Policy) CheckDenials() error {
 	for i := range p.statements {
 		if p.statements[i].allow {

@@ -435,7 +435,7 @@ func adaptVariablesToMinIO(patterns []pattern) error {
 func (c *condition) holdsOnMinIO(q *Question, inAllow bool) bool {
 	holdsForKey := func(key string) bool { return c.holdsFor(q.ConditionKeys.Values(key), q, inAllow) }
 
-	if c.realKey == "" { // this key needs no second lookup
+	if needsSecondLookup := c.realKey != ""; !needsSecondLookup {
 		return holdsForKey(c.minioKey)
 	}
 	// A condition on s3:ExistingObjectTag has no actual value when the object is only being written. That leaves

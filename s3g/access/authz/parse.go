@@ -343,8 +343,9 @@ func (s *statement) parseResources(n *node, kind policyKind, hasVariables bool) 
 
 // identityPolicyResource checks a resource of an identity policy, and returns it as "*" or a whole ARN of any service.
 func identityPolicyResource(v string) (string, error) {
-	complete := strings.Count(v, ":") >= arnFields-1 || strings.Contains(v, "*") // * may stand for fields
-	isARN := strings.HasPrefix(v, "arn:") && complete
+	// A wildcard can stand for the missing fields, as in "arn:aws:s3:*".
+	coversAllFields := strings.Count(v, ":") >= arnFields-1 || strings.Contains(v, "*")
+	isARN := strings.HasPrefix(v, "arn:") && coversAllFields
 	if v != "*" && !isARN {
 		return "", malformed("Resource %s must be in ARN format or \"*\".", v)
 	}

@@ -53,8 +53,7 @@ func (s *statement) matches(q *Question) (bool, principalMatch) {
 	if match == noMatch {
 		return false, noMatch
 	}
-	// Some condition keys have several plausible values. matchesRequest tries them by recursing over a shrinking list
-	// of keys, which starts out as the full list.
+	// An ambiguous condition key, such as an unverified email address, is tried with each value that it may have.
 	return effective.matchesRequest(q, effective.ambiguousKeys), match
 }
 

@@ -84,6 +84,7 @@ type principals struct {
 // ErrPrincipal is the error for an invalid principal, such as a user of this account that does not exist.
 var ErrPrincipal = malformed("Invalid principal in policy")
 
+// parsePrincipals parses the principals of a policy statement: either "*", or an object such as {"AWS": ["arn:..."]}.
 func parsePrincipals(n *node) (*principals, error) {
 	p := &principals{}
 	if n.kind == jsonString && n.text == "*" {

@@ -152,7 +152,8 @@ func (b Bucket) PublicFolders(prefix string, budget *Budget) []PublicAccess {
 	return public
 }
 
-// publicPrefixes returns the sorted prefixes in the resources and conditions of the public statements.
+// publicPrefixes returns the key prefixes that the policy's public statements mention, sorted and without duplicates.
+// For example, the resource "bucket/docs/*" and the condition s3:prefix = "docs/*" both yield "docs/".
 func (p *Policy) publicPrefixes(bucket string) (prefixes []string) {
 	if p == nil {
 		return nil

@@ -224,26 +224,27 @@ func (p *editedPolicy) obsoleteBucketActions(bucketARN string, revokesWholeBucke
 	}
 }
 
-// grant adds the statements that give everyone the rights below prefix. arn is that of the bucket. The statements have
-// the form that MinIO's client can remove again, so listings use StringEquals: that client never removes a StringLike.
-func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
+// grant adds the statements that give everyone the rights to the keys below prefix.
+func (p *editedPolicy) grant(bucketARN, prefix string, rights Rights) {
 	if rights == (Rights{}) {
 		return
 	}
-	p.allow(set{locateBucket}, arn, nil)
-	if rights.List && prefix == "" {
-		p.allow(set{listBucket}, arn, nil)
+	p.allow(set{locateBucket}, bucketARN, nil)
+	isWholeBucket := prefix == ""
+	if rights.List && isWholeBucket {
+		p.allow(set{listBucket}, bucketARN, nil)
 	} else if rights.List {
-		p.allow(set{listBucket}, arn, conditionElement{"StringEquals": {"s3:prefix": {prefix}}})
+		// Use StringEquals so that MinIO's client can revoke the right. That client never removes a StringLike.
+		p.allow(set{listBucket}, bucketARN, conditionElement{"StringEquals": {"s3:prefix": {prefix}}})
 	}
 	if rights.Read {
-		p.allow(readActions, arn+"/"+prefix+"*", nil)
+		p.allow(readActions, bucketARN+"/"+prefix+"*", nil)
 	}
-	if rights.Write && prefix == "" { // this action cannot be limited to a folder
-		p.allow(set{listUploads}, arn, nil)
+	if rights.Write && isWholeBucket { // this action cannot be limited to a folder
+		p.allow(set{listUploads}, bucketARN, nil)
 	}
 	if rights.Write {
-		p.allow(writeActions, arn+"/"+prefix+"*", nil)
+		p.allow(writeActions, bucketARN+"/"+prefix+"*", nil)
 	}
 }
 

@@ -106,8 +106,11 @@ func (p *pattern) expanded(keys ConditionKeys) (text string, ok bool) {
 	return result.String(), true
 }
 
-// value returns the variable's value in the request, or its fallback unless there is exactly one value. It returns
-// false if it has neither. Invalid UTF-8 is replaced, because patterns use such bytes for their wildcards.
+// value returns the text that replaces a policy variable, such as ${aws:username}, in a request. If the request has no
+// value or several, the variable's fallback is used. The result is false if that is missing too.
+//
+// Patterns encode their wildcards as invalid UTF-8. Such bytes in a value are replaced, so they cannot act as
+// wildcards.
 func (v *variable) value(keys ConditionKeys) (string, bool) {
 	var values []string
 	if keys != nil {
@@ -122,8 +125,9 @@ func (v *variable) value(keys ConditionKeys) (string, bool) {
 	return strings.ToValidUTF8(values[0], "\uFFFD"), true
 }
 
-// match reports whether an expanded pattern matches all of s. It searches for the parts between the
-// wildcards * one after the other, so that no pattern of a user takes long.
+// match reports whether all of s matches the wildcard pattern p, whose policy variables are already expanded. It cuts
+// the parts between the stars off s one by one. It never goes back to an earlier star, which a user's pattern could
+// make very slow.
 func match(p, s string) bool {
 	start, rest, hasStar := strings.Cut(p, star)
 	s, ok := cutStart(s, start)
@@ -165,8 +169,8 @@ func cutStart(s, part string) (string, bool) {
 	return s, true
 }
 
-// cutEnd returns s without the characters at its end that part matches, and whether it matches. part can have ?, but no
-// *.
+// cutEnd is like strings.CutSuffix, but a ? in part matches any one character. For example, ".?pg" cuts "cat.jpg" to
+// "cat". part must not contain a *. The returned text is meaningful only after a match.
 func cutEnd(s, part string) (string, bool) {
 	if !strings.Contains(part, questionMark) {
 		return strings.CutSuffix(s, part)

@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	freeGuesses = 10
-	delay       = time.Second / 16 // for each waiting request of the sender
-	maxDelay    = 2 * time.Second
-	forgetAfter = 15 * time.Minute // without a wrong password
-	logFrom     = 3                // wrong passwords
-	logEvery    = time.Minute      // for each sender
-	maxSenders  = 4096             // in each table
+	freeGuesses   = 10
+	delay         = time.Second / 16 // for each waiting request of the sender
+	maxDelay      = 2 * time.Second
+	forgetAfter   = 15 * time.Minute // without a wrong password
+	minWrongToLog = 3                // wrong passwords
+	logEvery      = time.Minute      // for each sender
+	maxSenders    = 4096             // in each table
 )
 
 // sender is an address that uses an access key. A /64 network of IPv6 counts as one address.
@@ -116,18 +116,18 @@ func (b *Brake) delayIfGuessing(source sender) {
 func (b *Brake) countWrong(s sender) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	g := b.recent(s)
-	if g == nil {
-		g = new(guesses)
-		b.guessers.Add(s.detached(), g)
+	record := b.recent(s)
+	if record == nil {
+		record = new(guesses)
+		b.guessers.Add(s.detached(), record)
 	}
-	g.wrong++
-	g.last = time.Now()
-	if g.wrong < logFrom || time.Since(g.logged) < logEvery {
+	record.wrong++
+	record.last = time.Now()
+	if record.wrong < minWrongToLog || time.Since(record.logged) < logEvery {
 		return 0
 	}
-	g.logged = g.last
-	return g.wrong
+	record.logged = record.last
+	return record.wrong
 }
 
 // logWrong warns about a sender's wrong passwords, at a limited rate. count is their number, or 0 if no warning is due.

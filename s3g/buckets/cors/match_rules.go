@@ -71,8 +71,8 @@ func match(pattern, s string) bool {
 	return hasPrefix && strings.HasSuffix(rest, suffix)
 }
 
-// setHeaders sets the headers for a rule. Pages of an origin that the rule names may send
-// credentials.
+// setHeaders sets the CORS response headers for a request that matches rule r. origin is the origin to allow, or "*"
+// for all. Browsers do not accept credentials together with "*".
 func setHeaders(r *s3xml.CORSRule, origin string, q Request, h http.Header) {
 	h["Access-Control-Allow-Origin"] = []string{origin}
 	h["Access-Control-Allow-Methods"] = []string{strings.Join(r.AllowedMethods, ", ")}

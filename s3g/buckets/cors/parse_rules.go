@@ -67,7 +67,7 @@ func check(r *s3xml.CORSRule) error {
 		return s3err.MalformedXML
 	}
 	for _, m := range r.AllowedMethods {
-		if !Method(m) {
+		if !IsValidMethod(m) {
 			return s3err.InvalidRequest.Withf("Found unsupported HTTP method in CORS config. Unsupported method is %s",
 				m)
 		}
@@ -96,8 +96,8 @@ func checkWildcards(element string, patterns []string) error {
 	return nil
 }
 
-// Method reports whether rules can allow the HTTP method.
-func Method(m string) bool {
+// IsValidMethod reports whether rules can allow the HTTP method.
+func IsValidMethod(m string) bool {
 	switch m {
 	case http.MethodGet, http.MethodPut, http.MethodHead, http.MethodPost, http.MethodDelete:
 		return true

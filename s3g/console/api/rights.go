@@ -127,8 +127,8 @@ func (c *Service) proposePolicy(r *request.Request, prefix string) (string, erro
 	return string(proposal), err
 }
 
-// ListOwnRights handles GET ?ozone-rights: those of "actions" that the caller may be able to perform in "bucket",
-// below "prefix". The console does not offer the others.
+// ListOwnRights handles GET ?ozone-rights, with which the web console finds out which actions to offer. The query names
+// some actions, and optionally a bucket and a prefix. The response lists the actions that may be allowed to the caller.
 func (c *Service) ListOwnRights(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
 	if c.Access.Secure && client.Caller(r.Context()) == "" {
 		return r.Deny("anonymous")

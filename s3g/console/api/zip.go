@@ -42,15 +42,17 @@ type archive struct {
 	memory int64 // bytes for the keys and the directory
 }
 
-// DownloadArchive handles POST ?ozone-zip. The form contains these fields: key and prefix, which can be
-// repeated; folder, the prefix to remove from the names in the archive; name, the name of the file;
-// and check, which requests the size instead of the archive. The caller must be allowed to read all
-// of the objects. If an object cannot be read after the response has begun, the connection breaks.
-// The directory of a zip file is at its end, so no program accepts the truncated file as a complete
-// archive.
+// DownloadArchive handles POST ?ozone-zip, and responds with a zip archive of objects. The caller must be allowed to
+// read all of them. The request is a form with these fields:
+//   - key, prefix: the objects to include; both can be repeated.
+//   - folder: the prefix to remove from the names in the archive.
+//   - name: the file name of the archive.
+//   - check: asks for the size instead of the archive.
 //
-// An archive holds memory for as long as its client likes, so in secure mode anonymous callers get AccessDenied.
+// If an object cannot be read after the response has begun, the connection breaks. No program takes the truncated file
+// for a complete one, because a zip file has its directory at the end.
 func (c *Service) DownloadArchive(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+	// An archive holds memory for as long as its client likes, so anonymous callers get none.
 	if c.Access.Secure && client.Caller(r.Context()) == "" {
 		return r.Deny("anonymous").With("Anonymous users cannot download archives. Please authenticate.")
 	}
@@ -114,9 +116,10 @@ func (c *Service) writeArchive(w io.Writer, r *request.Request, on *request.Reso
 	out := zip.NewWriter(w)
 	confirmed := r.Start
 	for i, key := range a.keys {
-		// The zip writer keeps its own copy of each name, and memory was reserved for only one copy.
+		// Free our copy of the name. The zip writer keeps its own, and memory was reserved for only one.
 		a.keys[i] = ""
-		if r.Confirm != nil && time.Since(confirmed) >= request.ConfirmAfter {
+		isSecureMode := r.Confirm != nil // Confirm authorizes the request again
+		if isSecureMode && time.Since(confirmed) >= request.ConfirmAfter {
 			if err := r.Confirm(r); err != nil {
 				return err
 			}
@@ -178,7 +181,7 @@ func (c *Service) planFolder(r *request.Request, on *request.Resource, a *archiv
 	}
 }
 
-// lookUpForArchive looks up an object that the caller may read.
+// lookUpForArchive looks up an object for a ZIP download, and fails unless the caller may read it.
 func (c *Service) lookUpForArchive(r *request.Request, on *request.Resource, key string) (client.Object, error) {
 	ref := client.KeyRef{BucketRef: r.BucketRef(), Key: key}
 	o, err := c.Store.GetObject(r.Context(), ref, r.ExpectedOwner(on))
@@ -219,6 +222,7 @@ func unreadable(key string, err error) error {
 	return err
 }
 
+// writeZipEntry adds the object with the given key to the archive, under a name that is relative to folder.
 func (c *Service) writeZipEntry(r *request.Request, on *request.Resource, out *zip.Writer, key, folder string) error {
 	o, err := c.lookUpForArchive(r, on, key)
 	if err != nil {
@@ -229,7 +233,7 @@ func (c *Service) writeZipEntry(r *request.Request, on *request.Resource, out *z
 	if err != nil || o.Size == 0 {
 		return err
 	}
-	body, err := c.Encryption.Read(r.Context(), o, nil, 0, o.Size)
+	body, err := c.Encryption.Read(r.Context(), o, nil /* no customer key */, 0, o.Size)
 	if err != nil {
 		return err
 	}

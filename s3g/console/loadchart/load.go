@@ -74,10 +74,10 @@ func (h *History) add(now totals) {
 	}
 }
 
-// add appends one point to each chart: the growth of the counters since the previous point. A full chart drops its
-// oldest point.
+// add appends one point to each chart. The points show the traffic and the request latencies since the previous call;
+// now has the cumulative counters. A full chart drops its oldest point.
 func (p *period) add(now totals) {
-	times := now.since(p.previous)
+	times := now.latenciesSince(p.previous)
 	push := func(values *[]uint64, next uint64) {
 		*values = append(*values, next)
 		if len(*values) > p.maxSteps {
@@ -180,8 +180,8 @@ func (t times) add(h *dto.Histogram) times {
 	return t
 }
 
-// since returns the times of the requests after before.
-func (t totals) since(before totals) times {
+// latenciesSince returns the times of the requests after before.
+func (t totals) latenciesSince(before totals) times {
 	diff := slices.Clone(t.times)
 	for i := range before.times {
 		diff[i].count -= before.times[i].count

@@ -38,7 +38,7 @@ type stream struct {
 }
 
 func newStream(key DataKey, salt []byte) *stream {
-	return &stream{aead: derived(key[:], salt, streamInfo)}
+	return &stream{aead: deriveCipher(key[:], salt, streamInfo)}
 }
 
 // setNonce returns the nonce of a chunk: a byte that marks the last chunk, three zeros, and the index. So chunks can

@@ -45,8 +45,8 @@ func NewSalt() []byte {
 	return salt
 }
 
-// derived returns AES-GCM with the key derived from master, salt and info.
-func derived(master, salt []byte, info string) cipher.AEAD {
+// deriveCipher returns AES-GCM with the key derived from master, salt and info.
+func deriveCipher(master, salt []byte, info string) cipher.AEAD {
 	key, err := hkdf.Key(sha256.New, master, salt, info, KeySize)
 	if err != nil {
 		panic(err) // only for invalid lengths
@@ -66,7 +66,7 @@ func derived(master, salt []byte, info string) cipher.AEAD {
 // again.
 func Wrap(master []byte, kind, keyID string, key DataKey) []byte {
 	salt := NewSalt()
-	aead := derived(master, salt, wrapInfo)
+	aead := deriveCipher(master, salt, wrapInfo)
 	// The result begins with the salt. The derived key is used only once, so the nonce can be zero.
 	return aead.Seal(salt, make([]byte, aead.NonceSize()), key[:], wrapContext(kind, keyID))
 }
@@ -76,7 +76,7 @@ func Unwrap(master []byte, kind, keyID string, wrapped []byte) (key DataKey, err
 	if len(wrapped) != SaltSize+KeySize+Overhead {
 		return key, ErrWrongKey
 	}
-	aead := derived(master, wrapped[:SaltSize], wrapInfo)
+	aead := deriveCipher(master, wrapped[:SaltSize], wrapInfo)
 	// The nonce is zero, because each salt gives another key.
 	plain, err := aead.Open(nil, make([]byte, aead.NonceSize()), wrapped[SaltSize:], wrapContext(kind, keyID))
 	if err != nil {

@@ -24,7 +24,7 @@ func Encrypt(src io.Reader, key DataKey, salt []byte) *Encrypter {
 	return &Encrypter{src: src, stream: newStream(key, salt)}
 }
 
-// Read returns encrypted bytes.
+// Read returns encrypted bytes. It encrypts one chunk at a time, and keeps what does not fit into p for the next call.
 func (e *Encrypter) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -32,27 +32,28 @@ func (e *Encrypter) Read(p []byte) (int, error) {
 	// Nothing is left of the last encrypted chunk, so the next one is read and encrypted.
 	if len(e.rest) == 0 {
 		if e.err == nil {
-			e.err = e.fill()
+			e.err = e.readPlainChunk()
 		}
 		if e.err != nil {
 			return 0, e.err
 		}
-		if n := min(e.buffered, Chunk) + Overhead; len(p) >= n { // the chunk fits into p, which saves a copy
-			e.seal(p[:0])
-			return n, nil
+		encryptedSize := min(e.buffered, Chunk) + Overhead
+		if len(p) >= encryptedSize { // encrypt straight into p, which saves a copy
+			e.encryptChunk(p[:0])
+			return encryptedSize, nil
 		}
 		if e.out == nil {
 			e.out = make([]byte, 0, Chunk+Overhead)
 		}
-		e.rest = e.seal(e.out)
+		e.rest = e.encryptChunk(e.out)
 	}
 	n := copy(p, e.rest)
 	e.rest = e.rest[n:]
 	return n, nil
 }
 
-// seal appends the stored form of the next chunk to dst, and moves on.
-func (e *Encrypter) seal(dst []byte) []byte {
+// encryptChunk appends the stored form of the next chunk to dst, and moves on.
+func (e *Encrypter) encryptChunk(dst []byte) []byte {
 	n := min(e.buffered, Chunk)
 	out := e.stream.seal(dst, e.plain[:n], e.index, e.ended && n == e.buffered)
 	e.index++
@@ -60,9 +61,9 @@ func (e *Encrypter) seal(dst []byte) []byte {
 	return out
 }
 
-// fill reads until plain holds a chunk and one more byte, or everything that is left. It returns
+// readPlainChunk reads until plain holds a chunk and one more byte, or everything that is left. It returns
 // io.EOF if nothing is left.
-func (e *Encrypter) fill() error {
+func (e *Encrypter) readPlainChunk() error {
 	const maxEmptyReads = 100 // as in bufio
 	empty := 0
 	// The additional byte shows that the chunk is not the last one, which gets another nonce.

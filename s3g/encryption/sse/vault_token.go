@@ -67,12 +67,12 @@ func (s *tokenState) renewalDelay() time.Duration {
 	return delay
 }
 
-// renewToken renews the token if it is renewable, and notes its end in state.
+// renewToken asks Vault when the token expires, renews the token if possible, and records the expiry in state.
 func (v *Vault) renewToken(ctx context.Context, state *tokenState) error {
 	var answer struct { // with times in seconds
 		Data struct {
 			TTL         int64 `json:"ttl"`
-			CreationTTL int64 `json:"creation_ttl"` // 0: the token never expires
+			CreationTTL int64 `json:"creation_ttl"` // the full lifetime
 			Renewable   bool  `json:"renewable"`
 		} `json:"data"`
 		Auth struct {
@@ -80,7 +80,8 @@ func (v *Vault) renewToken(ctx context.Context, state *tokenState) error {
 		} `json:"auth"`
 	}
 	err := v.send(ctx, http.MethodGet, "auth/token/lookup-self", nil, &answer)
-	if err != nil || answer.Data.CreationTTL == 0 {
+	neverExpires := answer.Data.CreationTTL == 0
+	if err != nil || neverExpires {
 		return err
 	}
 	state.lifetime = time.Duration(answer.Data.CreationTTL) * time.Second

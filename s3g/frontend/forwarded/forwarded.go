@@ -130,7 +130,7 @@ func hasProxyHeader(h http.Header) bool {
 	return len(h["X-Forwarded-For"])+len(h["X-Real-Ip"])+len(h["Forwarded"]) > 0
 }
 
-// parseHop reads an element of Forwarded.
+// parseHop parses one proxy's entry in a Forwarded header, such as "for=192.0.2.1;proto=https;host=example.com".
 func parseHop(element string) (h hop) {
 	for _, pair := range elements([]string{element}, ';') {
 		name, value, _ := strings.Cut(pair, "=")

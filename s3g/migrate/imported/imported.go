@@ -88,7 +88,7 @@ func (s Handlers) beginImport(r *request.Request, on *request.Resource, importAc
 		return nil, err
 	}
 	r.Imports = true
-	markAsReplica(r)
+	markAsReplica(r) // a version that comes from another store is not replicated any further
 	return from, nil
 }
 

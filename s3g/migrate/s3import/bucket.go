@@ -24,10 +24,10 @@ type bucketImport struct {
 	name string
 
 	// The source:
-	versioning      string // its status; "": it has never had versions
-	sourceVersioned bool   // versioning is not ""
-	sourceHasLock   bool   // it has an object lock
-	goneFromSource  bool   // it does not have the bucket
+	sourceVersioningStatus string // its status; "": it has never had versions
+	sourceVersioned        bool   // versioning is not ""
+	sourceHasLock          bool   // it has an object lock
+	goneFromSource         bool   // it does not have the bucket
 	// sourceIsMinIO means that ACLs have no effect at the source, and bucket policies none for users.
 	sourceIsMinIO bool
 
@@ -98,8 +98,8 @@ func (b *bucketImport) inspectSource(ctx context.Context) error {
 	if b.sourceIsMinIO, err = b.isSourceMinIO(ctx); err != nil {
 		return fmt.Errorf("read the public access block of the source: %w", err)
 	}
-	b.versioning = versioningStatus(versioning)
-	b.sourceVersioned = b.versioning != ""
+	b.sourceVersioningStatus = versioningStatus(versioning)
+	b.sourceVersioned = b.sourceVersioningStatus != ""
 	b.sourceHasLock = lock != nil
 	return nil
 }
@@ -130,7 +130,7 @@ func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
 	if !b.existsAtDestination {
 		return b.handleMissingBucket(ctx)
 	}
-	if b.checking {
+	if b.checking { // this pass changes nothing
 		return nil
 	}
 	if b.Restore {
@@ -191,8 +191,8 @@ func (b *bucketImport) prepareVersioning(ctx context.Context) error {
 
 	lockNeedsVersioning := b.sourceHasLock && versioningStatus(destinationConfig) != minio.Enabled
 	if destinationConfig == nil || lockNeedsVersioning {
-		// b.versioning is the source's status. With object lock, S3 allows only Enabled.
-		destinationConfig = versioningDocument(b.versioning)
+		// If the source has object lock, its status is Enabled, because S3 allows no other.
+		destinationConfig = versioningDocument(b.sourceVersioningStatus)
 		if err := b.to.set(ctx, b.name, "versioning", destinationConfig); err != nil {
 			return err
 		}
@@ -273,11 +273,11 @@ func (b *bucketImport) compareListedKeys(ctx context.Context) error {
 		const mustBeAtSource = false
 		g.Go(func() error { return b.lookUpAndReconcile(ctx, key, mustBeAtSource) })
 	}
-	listedAtSource := func(o object, here []version) {
-		g.Go(func() error { return b.reconcileObject(ctx, o.key, o.versions, here) })
+	listedAtSource := func(o object, atDestination []version) {
+		g.Go(func() error { return b.reconcileObject(ctx, o.key, o.versions, atDestination) })
 	}
-	err := b.eachListed(ctx, onlyAtDestination, listedAtSource)
-	return cmp.Or(g.Wait(), err)
+	listErr := b.eachListed(ctx, onlyAtDestination, listedAtSource)
+	return cmp.Or(g.Wait(), listErr)
 }
 
 // compareKeysInFile compares the keys in the operator's file b.Keys, several at a time.

@@ -22,7 +22,7 @@ func (o *objectImport) reconcileVersion(ctx context.Context, original, counterpa
 
 	// The import replaces what a client has written only if it both differs from the original and is older.
 	if diff.writtenByClient {
-		if diff.needNewCopy == nil && diff.updatable == nil {
+		if equalsOriginal := diff.needNewCopy == nil && diff.updatable == nil; equalsOriginal {
 			return nil // another tool has copied the version
 		}
 		if destinationSecond >= sourceSecond {

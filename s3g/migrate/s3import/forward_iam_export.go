@@ -57,9 +57,11 @@ func (im *importer) addAdministrator(zipped []byte) ([]byte, error) {
 	_, isKey := users.Keys[name]
 	// A permanent key that works, but is not in the export, must be the administrator's.
 	inExport := isUser || isKey
-	if inExport || im.From.SessionToken != "" {
+	isTemporary := im.From.SessionToken != ""
+	if inExport || isTemporary {
 		return zipped, nil
 	}
+	// The administrator becomes an ordinary user with consoleAdmin, MinIO's policy for full access.
 	if users.Policies["consoleAdmin"] == nil {
 		users.Policies["consoleAdmin"] = []byte(`{"Version":"2012-10-17","Statement":[` + api.ConsoleAdmin + `]}`)
 	}

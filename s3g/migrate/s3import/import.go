@@ -151,8 +151,7 @@ func (im *importer) runPasses(reconcile func() error) error {
 	}
 
 	im.checking = true
-	// Update the progress display. In a dry run, the check is the only pass, so isSecondPass is false.
-	im.progress.InSecondPass.Store(im.isSecondPass())
+	im.progress.InSecondPass.Store(im.isSecondPass()) // false in a dry run
 	if err := reconcile(); err != nil {
 		return err
 	}
@@ -317,7 +316,8 @@ func (im *importer) count(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		for o, err := range im.from.objects(ctx, name, "", versioningStatus(versioning) != "") {
+		mayHaveVersions := versioningStatus(versioning) != ""
+		for o, err := range im.from.objects(ctx, name, "", mayHaveVersions) {
 			if err != nil {
 				return
 			}

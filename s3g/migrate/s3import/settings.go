@@ -214,7 +214,7 @@ func versioningDocument(status string) []byte {
 
 // setting returns a configuration of a bucket, nil if it has none.
 func (s *store) setting(ctx context.Context, bucket, name string) ([]byte, error) {
-	if name == "quota" {
+	if name == "quota" { // S3 has no quotas, so ask MinIO's admin API
 		doc, err := s.admin.Send(ctx, http.MethodGet, "get-bucket-quota", url.Values{"bucket": {bucket}}, nil)
 		if err != nil {
 			return nil, err
@@ -236,7 +236,7 @@ func (s *store) setting(ctx context.Context, bucket, name string) ([]byte, error
 	if err := errors.Join(err, resp.Body.Close()); err != nil {
 		return nil, err
 	}
-	// AWS encrypts every bucket like this, whether its owner wants it or not.
+	// AWS reports AES256 encryption for every bucket. That is not the owner's choice, so it counts as no setting.
 	if resp.Header.Get("Server") == "AmazonS3" && bytes.Contains(doc, []byte("<SSEAlgorithm>AES256<")) {
 		return nil, nil
 	}

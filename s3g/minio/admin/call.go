@@ -78,8 +78,7 @@ func (c *call) mayBeAuthorized(op *operation) bool {
 		return true
 	}
 	return slices.ContainsFunc(op.needsAnyOf, func(action string) bool {
-		// A policy can also grant the action under MinIO's name. Some actions have a fixed name in aliases. The others
-		// go by MinIO's name for the whole operation.
+		// A policy can also use MinIO's name for the action or, if there is none, for the whole operation.
 		minioAction := cmp.Or(aliases[action], op.alias)
 		return c.iam.Possible(c.Request, action, minioAction)
 	})

@@ -71,6 +71,8 @@ func (c *call) buildIAMExport() (*api.IAM, error) {
 	return export, nil
 }
 
+// addAll adds all groups, users and custom policies to the export. A policy that MinIO's format cannot express is not
+// an error: the users who have it are exported as disabled.
 func (e *exporter) addAll() error {
 	for _, p := range e.State.Policies() {
 		if !p.BuiltIn() {
@@ -114,8 +116,8 @@ func asMinIOPolicy(stored string) (document json.RawMessage, ok bool) {
 	if !followsMinIORules(stored) {
 		return nil, false
 	}
-	// A stored policy is MinIO's document with a private value in the Version field, so FromMinIO can validate it
-	// again. That is necessary because an edit through the IAM API bypasses this validation.
+	// An edit through the IAM API may have made the policy invalid for MinIO, so validate it as if it were being
+	// imported. The stored form differs from MinIO's only in its Version field.
 	validated, err := authz.FromMinIO([]byte(stored))
 	if err != nil {
 		return nil, false
@@ -149,10 +151,10 @@ func (e *exporter) addPolicy(policy *iam.Policy) bool {
 		return true
 	}
 	if policy.BuiltIn() {
-		return false // only the store's custom policies must all appear in an export
+		return false // an export need not list built-in policies, so it is simply left out
 	}
 
-	// Single sign-on tokens can name the policy too, and would escape its Deny statements if it were missing. So export
+	// If a custom policy were left out, single sign-on tokens that name it would escape its Deny statements. So export
 	// a substitute that denies everything.
 	e.IAM.Policies[policy.Name], _ = authz.ForMinIO(denyAllPolicy)
 	return false
@@ -165,7 +167,7 @@ func (e *exporter) addAttachedPolicies(i *iam.Identity) (api.Attached, bool) {
 	var names []string
 	for _, arn := range i.Attached {
 		p := e.Policy(arn)
-		if !e.canName(p) || !e.addPolicy(p) {
+		if !e.canReferByName(p) || !e.addPolicy(p) {
 			complete = false
 			continue
 		}
@@ -174,9 +176,9 @@ func (e *exporter) addAttachedPolicies(i *iam.Identity) (api.Attached, bool) {
 	return api.Attached{Version: 1, Policies: strings.Join(names, ",")}, complete
 }
 
-// canName reports whether the export can refer to the policy p, which may be nil, by its name. That fails if another
-// policy has taken over the name, or if the name has a comma, which separates the names in the export's lists.
-func (e *exporter) canName(p *iam.Policy) bool {
+// canReferByName reports whether the export can refer to the policy p, which may be nil, by its name. That fails if
+// another policy has taken over the name, or if the name has a comma, which separates the names in the export's lists.
+func (e *exporter) canReferByName(p *iam.Policy) bool {
 	if p == nil {
 		return false
 	}

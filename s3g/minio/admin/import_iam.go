@@ -216,7 +216,8 @@ func has[T any](entities map[string]T, name string) bool {
 	return found
 }
 
-// eachByName calls f for each entity. Before each call, and at the end, i.state has the changes so far.
+// eachByName calls f for each entity, in the order of their names, until the first error. It reloads the state of IAM
+// at the start and after each call, so that i.state always includes what has been imported so far.
 func eachByName[T any](i *importer, entities map[string]T, f func(name string, entity T) error) error {
 	if err := i.readState(); err != nil {
 		return err

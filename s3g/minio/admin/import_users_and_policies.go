@@ -284,8 +284,11 @@ func (i *importer) replaceRights(wanted *iam.Identity) error {
 	})
 }
 
-// groupsOf returns the groups of the export that a user can join here. lost names the user's groups that could not be
-// copied and are disabled or have a Deny, which the user would escape.
+// groupsOf sorts a user's groups on MinIO by how their import went:
+//   - groups were imported, and the user can join them.
+//   - lost had a restriction that the import could not preserve: a Deny, or being disabled.
+//
+// A group that was not imported, but only granted rights, is in neither list.
 func (i *importer) groupsOf(user string) (groups, lost []string) {
 	for _, name := range slices.Sorted(maps.Keys(i.Groups)) {
 		if !slices.Contains(i.Groups[name].Members, user) {

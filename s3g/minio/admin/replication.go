@@ -95,6 +95,8 @@ func (t *remoteTarget) address() client.TargetAddress {
 	}
 }
 
+// listTargets handles list-remote-targets. It returns a bucket's replication targets in MinIO's format, without their
+// secret keys.
 func listTargets(_ *call, ref client.BucketRef, all []client.Target) (any, error) {
 	list := []remoteTarget{}
 	for _, t := range all {
@@ -116,14 +118,16 @@ func removeTarget(c *call, ref client.BucketRef, all []client.Target) (any, erro
 	return nil, c.Store.RemoveTarget(c.ctx, ref, t.ID)
 }
 
-// backlog returns the operation that lists failed changes. If waiting is true, it lists pending changes too.
-func backlog(waiting bool) targetsHandler {
-	return func(c *call, ref client.BucketRef, all []client.Target) (any, error) {
+// backlog returns a handler that lists the changes that have failed to replicate and, with includePending, those that
+// are still queued. The query parameter "arn" restricts the list to one replication target.
+func backlog(includePending bool) targetsHandler {
+	return func(c *call, ref client.BucketRef, targets []client.Target) (any, error) {
 		arn := c.Query.Get("arn")
-		all = slices.DeleteFunc(all, func(t client.Target) bool { return arn != "" && arn != replication.ARN(t) })
+		isFilteredOut := func(t client.Target) bool { return arn != "" && arn != replication.ARN(t) }
+		targets = slices.DeleteFunc(targets, isFilteredOut)
 		return download{"application/json", func(w io.Writer) error {
-			for _, t := range all {
-				if err := c.writeBacklog(w, ref.Bucket, t, waiting); err != nil {
+			for _, t := range targets {
+				if err := c.writeBacklog(w, ref.Bucket, t, includePending); err != nil {
 					return err
 				}
 			}

@@ -26,7 +26,7 @@ func (s *Service) HasSent(r *request.Request) bool { return r.Context().Value(in
 // RoundTrip implements http.RoundTripper without a network: it calls this gateway's own S3 handler. The request appears
 // to come from the client of the outer request to the admin API.
 func (i loopbackTransport) RoundTrip(out *http.Request) (*http.Response, error) {
-	r := out.Clone(context.WithValue(out.Context(), insideKey{}, true))
+	r := out.Clone(context.WithValue(out.Context(), insideKey{}, true)) // marks it as the gateway's own request
 	r.RequestURI = r.URL.RequestURI()
 	r.RemoteAddr = i.outer.RemoteAddr
 	r.TLS = i.outer.TLS

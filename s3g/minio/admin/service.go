@@ -171,8 +171,10 @@ func (c *call) maxBody(opName string) (int64, error) {
 		return maxDocument, nil
 	}
 
-	// The full authorization follows later, and requires all the actions. Testing the first is enough for this filter.
-	if !c.iam.Possible(c.Request, op.needs[0], op.alias) {
+	// An import needs all of its IAM actions, so a caller who lacks the first will be denied. The rest is checked
+	// later.
+	firstAction := op.needs[0]
+	if !c.iam.Possible(c.Request, firstAction, op.alias) {
 		return 0, s3err.AccessDenied
 	}
 	return maxImport, nil

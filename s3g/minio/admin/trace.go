@@ -84,9 +84,9 @@ func (s *followers) add(o *request.Outcome) {
 	if !s.hasFollowers.Load() {
 		return
 	}
-	line, err := json.Marshal(traced(o))
+	line, err := json.Marshal(traceEntry(o))
 	if err != nil {
-		return // cannot happen: traced returns only values that JSON can encode
+		return // cannot happen: traceEntry returns only values that JSON can encode
 	}
 	line = append(line, '\n')
 	s.mu.Lock()
@@ -104,11 +104,11 @@ func (s *followers) add(o *request.Outcome) {
 	}
 }
 
-// ofS3 is the number that MinIO's clients use for requests to S3.
-const ofS3 = 4
+// traceTypeS3 is the number that MinIO's clients use for requests to S3.
+const traceTypeS3 = 4
 
-// traced returns a request in the form of MinIO's API, without secrets.
-func traced(o *request.Outcome) any {
+// traceEntry returns a request in the form of MinIO's API, without secrets.
+func traceEntry(o *request.Outcome) any {
 	r := o.Request
 	w := o.Response
 	took := o.Took
@@ -122,7 +122,7 @@ func traced(o *request.Outcome) any {
 		untilFirstByte = w.Started.Sub(r.Start)
 	}
 	return object{
-		"type": ofS3, "nodename": r.Received.Host, "funcname": "s3." + r.Operation(), "time": r.Start,
+		"type": traceTypeS3, "nodename": r.Received.Host, "funcname": "s3." + r.Operation(), "time": r.Start,
 		"path": r.Received.URL.Path,
 		"dur":  took, "error": failure,
 		"http": object{

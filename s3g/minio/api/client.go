@@ -47,7 +47,8 @@ func (c *Client) Send(ctx context.Context, method, operation string, query url.V
 	return io.ReadAll(response)
 }
 
-// Open is Send for responses that are long or endless.
+// Open sends a signed request to MinIO's admin API, and returns the response body as a stream, which the caller must
+// close. A refusal by the API is an *Error. An error response in any other format yields ErrNoAPI.
 func (c *Client) Open(ctx context.Context, method, operation string, query url.Values,
 	body []byte) (io.ReadCloser, error) {
 	address := c.URL + "/minio/admin/v3/" + operation + "?" + query.Encode()

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// maxFields is AWS's limit on the total size of the names and values of the fields.
-	maxFields = 20 << 10
+	// maxFieldBytes is AWS's limit on the total size of the names and values of the fields.
+	maxFieldBytes = 20 << 10
 	// maxPreface limits everything before the file, including boundaries and the headers of
 	// parts. The start of the file may be read with it.
 	maxPreface = 64 << 10
@@ -74,12 +74,12 @@ func Read(r *http.Request) (*Form, error) {
 		}
 		size += len(name)
 		// One byte beyond the limit shows that the fields are too large.
-		value, err := io.ReadAll(io.LimitReader(part, int64(maxFields-size+1)))
+		value, err := io.ReadAll(io.LimitReader(part, int64(maxFieldBytes-size+1)))
 		if err != nil {
 			return nil, malformed(err)
 		}
 		size += len(value)
-		if size > maxFields || len(f.names) == maxFieldCount {
+		if size > maxFieldBytes || len(f.names) == maxFieldCount {
 			return nil, s3err.MaxPostPreDataLengthExceededError
 		}
 		if err := f.add(name, string(value)); err != nil {
@@ -166,14 +166,14 @@ func baseName(path string) string {
 	return path[strings.LastIndexAny(path, `/\`)+1:]
 }
 
-// expandFilename replaces ${filename} in the values of the form. size is the bytes of all fields before that. It fails
-// if the fields would grow beyond maxFields bytes.
+// expandFilename replaces ${filename} in the values of the form. size is the total size of the fields before the
+// replacement. It fails if they would grow beyond maxFieldBytes.
 func (f *Form) expandFilename(filename string, size int) error {
 	const variable = "${filename}"
 	for _, value := range f.values {
 		size += strings.Count(value, variable) * (len(filename) - len(variable))
 	}
-	if size > maxFields {
+	if size > maxFieldBytes {
 		return s3err.MaxPostPreDataLengthExceededError
 	}
 	for name, value := range f.values {

@@ -36,15 +36,15 @@ type condition struct {
 func ParsePolicy(field string) (*Policy, error) {
 	raw, err := base64.StdEncoding.DecodeString(strings.Map(dropSpace, field))
 	if err != nil {
-		return nil, bad("Invalid Base64 encoding.")
+		return nil, invalidPolicy("Invalid Base64 encoding.")
 	}
 	var doc map[string]json.RawMessage
-	if err := s3json.Unmarshal(plainEscapes(raw), &doc); err != nil || doc == nil {
-		return nil, bad("Invalid JSON.")
+	if err := s3json.Unmarshal(replaceAWSEscapes(raw), &doc); err != nil || doc == nil {
+		return nil, invalidPolicy("Invalid JSON.")
 	}
 	for name := range doc {
 		if name != "expiration" && name != "conditions" {
-			return nil, bad("Unexpected: '" + name + "'.")
+			return nil, invalidPolicy("Unexpected: '" + name + "'.")
 		}
 	}
 	p := &Policy{MaxSize: math.MaxInt64}
@@ -64,10 +64,12 @@ func dropSpace(c rune) rune {
 	return c
 }
 
-func bad(why string) error { return s3err.InvalidPolicyDocument.With("Invalid Policy: " + why) }
+func invalidPolicy(why string) error {
+	return s3err.InvalidPolicyDocument.With("Invalid Policy: " + why)
+}
 
-// plainEscapes replaces \$ and \v, two escapes that AWS accepts in addition to those of JSON.
-func plainEscapes(raw []byte) []byte {
+// replaceAWSEscapes replaces \$ and \v, two escapes that AWS accepts in addition to those of JSON.
+func replaceAWSEscapes(raw []byte) []byte {
 	out := make([]byte, 0, len(raw))
 	for i := 0; i < len(raw); i++ {
 		if raw[i] != '\\' || i+1 == len(raw) {
@@ -94,10 +96,10 @@ var expirations = []string{time.RFC3339Nano, "2006-01-02T15:04Z07:00", "20060102
 func (p *Policy) readExpiration(raw json.RawMessage) error {
 	var text string
 	if raw == nil {
-		return bad("Policy missing expiration.")
+		return invalidPolicy("Policy missing expiration.")
 	}
 	if err := json.Unmarshal(raw, &text); err != nil {
-		return bad("Invalid 'expiration' value: must be a string.")
+		return invalidPolicy("Invalid 'expiration' value: must be a string.")
 	}
 	for _, layout := range expirations {
 		t, err := time.Parse(layout, text)
@@ -106,18 +108,18 @@ func (p *Policy) readExpiration(raw json.RawMessage) error {
 			return nil
 		}
 	}
-	return bad("Invalid 'expiration' value: '" + text + "'")
+	return invalidPolicy("Invalid 'expiration' value: '" + text + "'")
 }
 
 // readConditions parses the conditions of the policy. Each is an object, such as {"acl": "private"}, or a list, such as
 // ["starts-with", "$key", "photos/"].
 func (p *Policy) readConditions(raw json.RawMessage) error {
 	if raw == nil {
-		return bad("Policy missing condition or statement list.")
+		return invalidPolicy("Policy missing condition or statement list.")
 	}
 	var list []json.RawMessage
 	if err := json.Unmarshal(raw, &list); err != nil || list == nil {
-		return bad("Conditions must be a list.")
+		return invalidPolicy("Conditions must be a list.")
 	}
 	for _, c := range list {
 		var err error
@@ -137,12 +139,12 @@ func (p *Policy) readConditions(raw json.RawMessage) error {
 func (p *Policy) readObjectCondition(raw json.RawMessage) error {
 	var pair map[string]any
 	if err := json.Unmarshal(raw, &pair); err != nil || len(pair) != 1 {
-		return bad("Invalid Simple-Condition: Simple-Conditions must have exactly one property specified.")
+		return invalidPolicy("Invalid Simple-Condition: Simple-Conditions must have exactly one property specified.")
 	}
 	for field, value := range pair {
 		text, ok := value.(string)
 		if !ok {
-			return bad("Invalid Simple-Condition: value must be a string.")
+			return invalidPolicy("Invalid Simple-Condition: value must be a string.")
 		}
 		const startsWith = false // the field must have exactly this value
 		p.add(startsWith, field, text)
@@ -156,25 +158,25 @@ func (p *Policy) readListCondition(raw json.RawMessage) error {
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.UseNumber()
 	if err := d.Decode(&list); err != nil || len(list) == 0 {
-		return bad("Invalid Condition: a condition must be an object or a list.")
+		return invalidPolicy("Invalid Condition: a condition must be an object or a list.")
 	}
 	operator, _ := list[0].(string)
 	operator = strings.ToLower(operator)
 	if len(list) != 3 {
-		return bad("Invalid Condition: wrong number of arguments.")
+		return invalidPolicy("Invalid Condition: wrong number of arguments.")
 	}
 	if operator == "content-length-range" {
 		return p.readSizeRange(list[1], list[2])
 	}
 	if operator != "eq" && operator != "starts-with" {
-		return bad("Invalid Condition: unknown operation.")
+		return invalidPolicy("Invalid Condition: unknown operation.")
 	}
 	variable, _ := list[1].(string)
 	field, hasDollar := strings.CutPrefix(variable, "$")
 	namesField := hasDollar && field != ""
 	value, isString := list[2].(string)
 	if !namesField || !isString {
-		return bad("Invalid Condition: the arguments must be a field, with $ before its name, and a string.")
+		return invalidPolicy("Invalid Condition: the arguments must be a field, with $ before its name, and a string.")
 	}
 	p.add(operator == "starts-with", field, value)
 	return nil
@@ -196,7 +198,8 @@ func (p *Policy) readSizeRange(low, high any) error {
 	to, validHigh := size(high)
 	bothValid := validLow && validHigh
 	if !bothValid || from > to {
-		return bad("Invalid content-length-range: the bounds must be numbers, the first not above the second.")
+		return invalidPolicy(
+			"Invalid content-length-range: the bounds must be numbers, the first not above the second.")
 	}
 	p.MinSize = max(p.MinSize, from)
 	p.MaxSize = min(p.MaxSize, to)

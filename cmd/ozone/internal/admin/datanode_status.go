@@ -76,22 +76,23 @@ func runDecommissionStatus(ctx context.Context, c cli.Cluster, out io.Writer) er
 	return nil
 }
 
-// printWaits prints why containers still need a datanode, with up to five ids per reason.
+// printWaits prints why the containers in left are still on a datanode that is being decommissioned, with up to five
+// ids per reason. inService is the number of datanodes that remain.
 func printWaits(out io.Writer, left []*ompb.ContainerInfo, inService int) {
 	const maxIDs = 5
-	kinds := map[string][]uint64{}
+	idsByReason := map[string][]uint64{}
 	for _, c := range left {
-		kind := waitsFor(c, inService)
-		kinds[kind] = append(kinds[kind], c.Id)
+		reason := waitsFor(c, inService)
+		idsByReason[reason] = append(idsByReason[reason], c.Id)
 	}
-	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		ids := kinds[kind]
+	for _, reason := range slices.Sorted(maps.Keys(idsByReason)) {
+		ids := idsByReason[reason]
 		more := ""
 		if len(ids) > maxIDs {
 			ids = ids[:maxIDs]
 			more = ", ..."
 		}
-		fmt.Fprintf(out, "  %d %s: %s%s\n", len(kinds[kind]), kind, joinIDs(ids), more)
+		fmt.Fprintf(out, "  %d %s: %s%s\n", len(idsByReason[reason]), reason, joinIDs(ids), more)
 	}
 }
 

@@ -43,8 +43,8 @@ func newSCMAdminCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-// addServiceID adds Ozone's flag for the service. Only the configured service exists, so the command
-// fails with another one.
+// addServiceID adds the flag --service-id, with which Apache Ozone selects a group of metadata servers. Here there is
+// only one group, so the flag's value is merely checked against the configuration.
 func addServiceID(s *cli.Session, cmd *cobra.Command) {
 	var id string
 	cmd.Flags().StringVar(&id, "service-id", "",

@@ -23,8 +23,7 @@ func (r *revocation) collectFindings(ctx context.Context) ([]compromise.Finding,
 		return changes, err
 	}
 
-	// RemainingSignIns rejects an unknown name as a typo, unless the name was used. It omits what the store cannot
-	// verify if the operator has confirmed, with --locked-out, that the thief is locked out.
+	// The store may not know the credential that the operator has named. That counts as a typo, unless it was used.
 	wasUsed := r.credentialWasUsed(changes)
 	signIns, err := r.plan.RemainingSignIns(wasUsed, r.lockoutConfirmed)
 	findings := append(signIns, changes...)

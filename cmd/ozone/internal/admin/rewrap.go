@@ -110,8 +110,8 @@ func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, ke
 // isOldKey reports whether key is one of the keys that an operator would remove from the file sse.key after a key
 // rotation. keysInFile has the fingerprint "id:checksum" of each line.
 //
-// The file has no dates, so only its order shows which keys are new. The operator adds a new key either at the top, or
-// above a key with the same id. Every other key must have been there before, whether or not it has a replacement.
+// The file has no dates, but a new key is added either at the top, or above a key with the same id. With the lines
+// a:1, b:2, b:3 and c:4, the old keys are b:3 and c:4.
 func isOldKey(key *ompb.KeyUse, keysInFile []string) bool {
 	position := slices.Index(keysInFile, key.Fingerprint())
 	if position < 0 { // not in the file, so there is nothing to remove

@@ -51,26 +51,29 @@ func newSafemodeStatusCommand(s *cli.Session) *cobra.Command {
 }
 
 // printSafemode prints in Ozone's words whether the cluster accepts writes, and returns that answer. The cluster needs
-// at least minimum healthy datanodes, and must be neither in safe mode nor full.
-func printSafemode(ctx context.Context, s *cli.Session, minimum int, c cli.Cluster) (ready bool, err error) {
-	list, err := c.ListNodes(ctx)
+// at least minHealthy healthy datanodes, and must be neither in safe mode nor full.
+func printSafemode(ctx context.Context, s *cli.Session, minHealthy int, c cli.Cluster) (ready bool, err error) {
+	nodes, err := c.ListNodes(ctx)
 	if err != nil {
 		return false, err
 	}
-	alive := 0
-	for _, n := range list {
+	healthyCount := 0
+	for _, n := range nodes {
 		if n.Health == healthy {
-			alive++
+			healthyCount++
 		}
 	}
 	status, err := c.Status(ctx)
 	if err != nil {
 		return false, err
 	}
-	obstacle := slices.IndexFunc(status.Problems, func(p client.Problem) bool {
+	obstacleIndex := slices.IndexFunc(status.Problems, func(p client.Problem) bool {
 		return p.Is(problems.SafeMode) || p.Is(problems.StoreFull)
 	})
-	ready = alive >= minimum && obstacle < 0
+	hasObstacle := obstacleIndex >= 0
+	hasEnoughNodes := healthyCount >= minHealthy
+	ready = hasEnoughNodes && !hasObstacle
+
 	state := "in"
 	if ready {
 		state = "out of"
@@ -78,9 +81,10 @@ func printSafemode(ctx context.Context, s *cli.Session, minimum int, c cli.Clust
 	fmt.Fprintf(s.Out, "SCM is %s safe mode.\n", state)
 	if s.Verbose {
 		fmt.Fprintf(s.Out, "validated:%t, DataNodeSafeModeRule, registered datanodes (=%d), "+
-			"healthy datanodes (=%d) >= required datanodes (=%d)\n", alive >= minimum, len(list), alive, minimum)
-		if obstacle >= 0 {
-			fmt.Fprintln(s.Out, status.Problems[obstacle].Meaning)
+			"healthy datanodes (=%d) >= required datanodes (=%d)\n", hasEnoughNodes, len(nodes), healthyCount,
+			minHealthy)
+		if hasObstacle {
+			fmt.Fprintln(s.Out, status.Problems[obstacleIndex].Meaning)
 		}
 	}
 	return ready, nil
@@ -103,8 +107,8 @@ func newSafemodeWaitCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-// waitOutOfSafemode polls until the cluster accepts writes. It also waits for an om that
-// does not answer yet.
+// waitOutOfSafemode polls until the cluster accepts writes and has at least minimum healthy datanodes. Errors are
+// retried until the timeout too, because om may not be up yet.
 func waitOutOfSafemode(ctx context.Context, s *cli.Session, minimum int, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -92,8 +92,8 @@ func timeOf(p backup.Point) string {
 func remarksOn(point, oldest backup.Point) (remarks string) {
 	// A restored store can continue the backup of its original, so one backup may hold the points of several stores.
 	// They are told apart by the time at which each store was restored.
-	storeRestoredAt := point.Recovery()
-	if isFromLaterStore := !storeRestoredAt.Equal(oldest.Recovery()); isFromLaterStore {
+	storeRestoredAt := point.StoreRestoredAt()
+	if isFromLaterStore := !storeRestoredAt.Equal(oldest.StoreRestoredAt()); isFromLaterStore {
 		remarks += "  (of the store that was restored on " + storeRestoredAt.Format(time.DateTime) + ")"
 	}
 	if point.InFuture() {
@@ -189,7 +189,7 @@ func groupByDay(points []backup.Point) (groups [][]backup.Point) {
 func sameDayAndStore(a, b backup.Point) bool {
 	dayA, _ := dayAndClock(a)
 	dayB, _ := dayAndClock(b)
-	return dayA == dayB && a.Recovery().Equal(b.Recovery())
+	return dayA == dayB && a.StoreRestoredAt().Equal(b.StoreRestoredAt())
 }
 
 // dayAndClock returns the local date and time of a restore point, such as "2026-12-24" and "18:00:00".

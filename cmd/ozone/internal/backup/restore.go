@@ -115,14 +115,16 @@ func (r *restoring) checkOptions() error {
 	forCluster := r.OMDir != ""
 	forMachine := r.folders != nil
 	makesNewStore := forCluster || forMachine
+	hasBucket := r.bucket != ""
+	hasEndpoint := r.endpoint != ""
 	switch {
 	case r.wish.Name != "" && !r.wish.At.IsZero():
 		return cli.Usagef("use either --point or --at")
-	case (r.bucket == "") != (r.endpoint == ""):
+	case hasBucket != hasEndpoint:
 		return cli.Usagef("--bucket and --endpoint need each other")
-	case r.bucket != "" && makesNewStore:
+	case hasBucket && makesNewStore:
 		return cli.Usagef("--bucket copies into a running store, so it takes no folders")
-	case r.bucket == "" && forCluster == forMachine: // both or neither
+	case !hasBucket && forCluster == forMachine: // both or neither
 		return cli.Usagef("name either the folders of the new store, or --om-dir for a cluster")
 	}
 	return nil
@@ -203,7 +205,7 @@ func (r *restoring) warnOfRollback(ctx context.Context, repo *backend.Backend, c
 	}
 }
 
-// withAdvice adds to an error of backup.Choose how to choose a point.
+// withAdvice turns an error from backup.Choose into a message that tells the user how to select a restore point.
 func (r *restoring) withAdvice(err error) error {
 	ambiguous, isAmbiguous := errors.AsType[*backup.AmbiguousError](err)
 	switch {

@@ -42,9 +42,9 @@ func (r *restoring) describe(point *backup.Loaded, result restore.Result) string
 		b.WriteString("Some buckets have one copy. For more, run: " +
 			"ozone sh bucket set-replication-config /s3v/BUCKET -t EC -r auto\n")
 	}
-	if result.Load > 1 {
+	if result.FractionOfFreeSpace > 1 {
 		fmt.Fprintf(&b, "These disks are too small for more than a trial: the data with their redundancy need "+
-			"%.0f %% of the free space.\n", 100*result.Load)
+			"%.0f %% of the free space.\n", 100*result.FractionOfFreeSpace)
 	}
 	return b.String()
 }

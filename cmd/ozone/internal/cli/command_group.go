@@ -35,7 +35,7 @@ func NoSuchCommand(cmd *cobra.Command, args []string) error {
 		near = append(near, strconv.Quote(cmd.CommandPath()+" "+name))
 	}
 	if len(near) == 0 { // no typo, but another group may have a command with this name
-		near = elsewhere(cmd.Root(), args[0])
+		near = findCommandsNamed(cmd.Root(), args[0])
 	}
 	if len(near) > 0 {
 		message += fmt.Sprintf("; did you mean %s?", english.OxfordWordSeries(near, "or"))
@@ -43,15 +43,15 @@ func NoSuchCommand(cmd *cobra.Command, args []string) error {
 	return usageError{message}
 }
 
-// elsewhere returns the quoted paths of all commands below cmd with that name.
-func elsewhere(cmd *cobra.Command, name string) []string {
+// findCommandsNamed returns the quoted paths of all commands below cmd with that name.
+func findCommandsNamed(cmd *cobra.Command, name string) []string {
 	var found []string
 	for _, c := range cmd.Commands() {
 		hasName := c.Name() == name || c.HasAlias(name)
 		if hasName && c.IsAvailableCommand() {
 			found = append(found, strconv.Quote(c.CommandPath()))
 		}
-		found = append(found, elsewhere(c, name)...)
+		found = append(found, findCommandsNamed(c, name)...)
 	}
 	return found
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// series matches MinIO's notation for several folders, as in /data{1...4}.
-var series = regexp.MustCompile(`\{(\d+)\.\.\.(\d+)\}`)
+// folderRangePattern matches MinIO's notation for several folders, as in /data{1...4}.
+var folderRangePattern = regexp.MustCompile(`\{(\d+)\.\.\.(\d+)\}`)
 
 // maxFolders is the length of the longest range. It protects against typing errors.
 const maxFolders = 101
@@ -17,7 +17,7 @@ const maxFolders = 101
 // descends or is too long is a usage error, because the command would otherwise work on other disks than were meant.
 func ExpandFolders(args ...string) (dirs []string, _ error) {
 	for _, arg := range args {
-		match := series.FindStringSubmatch(arg)
+		match := folderRangePattern.FindStringSubmatch(arg)
 		if match == nil {
 			dirs = append(dirs, arg)
 			continue

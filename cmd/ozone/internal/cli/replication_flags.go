@@ -102,8 +102,8 @@ type ReplicationJSON struct {
 	Scheme            string `json:"scheme,omitempty"` // not in Ozone: its name, which may be auto
 }
 
-// NewReplicationJSON describes the scheme if there is one, and otherwise the replicas. It returns nil for the
-// cluster's default, which only om knows.
+// NewReplicationJSON describes a redundancy setting in Apache Ozone's terms: "EC" for an erasure coding scheme, and
+// otherwise "RATIS" for plain replicas. It returns nil for the cluster's default, which only om knows.
 func NewReplicationJSON(replication, scheme string) *ReplicationJSON {
 	if s, ok := client.ParseScheme(scheme); ok || scheme == client.SchemeAuto {
 		return &ReplicationJSON{Data: s.Data, Parity: s.Parity, Codec: "RS", RequiredNodes: s.Shards(),

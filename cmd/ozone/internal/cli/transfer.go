@@ -152,7 +152,7 @@ func DeleteKeys(ctx context.Context, c Cluster, ref client.BucketRef, doomed []c
 	if len(doomed) == 0 {
 		return nil
 	}
-	results, err := c.DeleteObjects(ctx, ref, doomed, "")
+	results, err := c.DeleteObjects(ctx, ref, doomed, "" /* expectedOwner */)
 	if err != nil {
 		return err
 	}

@@ -16,10 +16,10 @@ import (
 )
 
 type getconfOptions struct {
-	key    string // --confKey, from Ozone: print the bare value
-	asJSON bool
-	only   bool // --set-only
-	oms    bool // --ozonemanagers, from Ozone
+	key     string // --confKey, from Ozone: print the bare value
+	asJSON  bool
+	setOnly bool // --set-only
+	oms     bool // --ozonemanagers, from Ozone
 }
 
 // NewGetconfCommand returns "ozone getconf".
@@ -52,7 +52,7 @@ ozone-site.xml (--conf, OZONE_CONF_DIR), an environment variable OZONE-SITE.XML_
 	f.StringVar(&o.key, "confKey", "", "print the bare value of this `key`")
 	f.BoolVar(&o.oms, "ozonemanagers", false, "print the hosts of the configured metadata servers")
 	f.BoolVar(&o.oms, "storagecontainermanagers", false, "the same: the metadata server has the duties of SCM")
-	f.BoolVar(&o.only, "set-only", false, "show only keys that are set")
+	f.BoolVar(&o.setOnly, "set-only", false, "show only keys that are set")
 	f.BoolVar(&o.asJSON, "json", false, "print a JSON array")
 	return cmd
 }
@@ -89,7 +89,7 @@ func runGetconf(o getconfOptions, settings []conf.Setting, wanted []string, out 
 	if err != nil {
 		return err
 	}
-	if o.only { // --set-only
+	if o.setOnly { // --set-only
 		chosen = slices.DeleteFunc(chosen, func(s conf.Setting) bool { return s.Source == conf.SourceDefault })
 	}
 	return cli.PrintList(out, o.asJSON, chosen, func(s conf.Setting) (any, string) {

@@ -193,8 +193,8 @@ func (f *files) listInBucket(ctx context.Context, dir location, onUnnamed func()
 	})
 }
 
-// keys calls do for the keys and the common prefixes below a prefix, in order. A common prefix has
-// no object.
+// keys lists a prefix in p's bucket, and calls do for each key and each common prefix (subfolder), in order. For a
+// common prefix, the ObjectInfo is nil.
 func (f *files) keys(ctx context.Context, p location, prefix, delimiter string,
 	do func(string, *client.ObjectInfo) error) error {
 	after := ""
@@ -214,7 +214,8 @@ func (f *files) keys(ctx context.Context, p location, prefix, delimiter string,
 	}
 }
 
-// eachInOrder merges the two sorted lists of a page, its objects and its common prefixes, and calls do for each name.
+// eachInOrder calls do for each object and each folder (common prefix) of a page, in the order of their names. Both
+// lists are sorted already, so it merges them. For a folder, the ObjectInfo is nil.
 func eachInOrder(page client.Listing, do func(string, *client.ObjectInfo) error) error {
 	folders := page.CommonPrefixes
 	for _, object := range page.Objects {

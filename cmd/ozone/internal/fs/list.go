@@ -166,7 +166,8 @@ func stat(ctx context.Context, f *files, _ flags, args []string) error {
 	})
 }
 
-// test ends with the code 0 if the path passes all tests, else 1.
+// test implements "fs -test". It exits with 1 unless the path exists and passes the test of each given flag:
+// -d (a folder), -f (a file), -s (not empty), -z (empty).
 func test(ctx context.Context, f *files, given flags, args []string) error {
 	p, err := parse(args[0])
 	if err != nil {

@@ -95,7 +95,7 @@ func (f *files) deleteKeys(ctx context.Context, ref client.BucketRef, names []st
 		for i, name := range page {
 			doomed[i].Key = name
 		}
-		results, err := f.store.DeleteObjects(ctx, ref, doomed, "")
+		results, err := f.store.DeleteObjects(ctx, ref, doomed, "" /* expectedOwner */)
 		for _, r := range results {
 			err = errors.Join(err, r.Err)
 		}

@@ -84,13 +84,14 @@ func (r *importReport) difference(d s3import.Difference) {
 func (r *importReport) close(err error, dryRun bool) {
 	r.stop()
 	r.clear()
-	if p := r.progress; err == nil || p.Present.Load()+p.Copied.Load() > 0 {
+	succeeded := err == nil
+	if p := r.progress; succeeded || p.Present.Load()+p.Copied.Load() > 0 {
 		fmt.Fprint(r.out, importSummary(p, time.Since(r.start), dryRun))
 	}
 	if r.accepted > 0 {
 		fmt.Fprintf(r.out, "Accepted %s.\n", english.Plural(r.accepted, "difference", ""))
 	}
-	if err == nil {
+	if succeeded {
 		fmt.Fprintln(r.out, "The check has found no other differences.")
 	}
 	if r.progress.MayHaveACLs.Load() && r.progress.Copied.Load() > 0 {

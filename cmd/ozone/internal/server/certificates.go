@@ -12,9 +12,9 @@ import (
 
 // Names in the folder for certificates, as on MinIO.
 const (
-	certificateFile = "public.crt"
-	keyFile         = "private.key"
-	authorities     = "CAs" // folder with the certificates of authorities that the server trusts
+	certificateFile   = "public.crt"
+	keyFile           = "private.key"
+	authoritiesFolder = "CAs" // folder with the certificates of authorities that the server trusts
 )
 
 // certsDir returns the folder for certificates: the given one, or that of MinIO in the home folder.
@@ -37,7 +37,7 @@ func certificates(dir string) (map[string]string, error) {
 	}
 	var files, keys []string
 	for _, name := range append([]string{"."}, names...) {
-		if name == authorities || name == "lost+found" {
+		if name == authoritiesFolder || name == "lost+found" {
 			continue
 		}
 		folder := filepath.Join(dir, name)

@@ -218,7 +218,7 @@ func (e *environment) settings() (map[string]string, error) {
 	}
 	if key != "" {
 		set["ozone.s3g.sse.keys"] = key
-		set["mini.s3g.kms.static"] = "true"
+		set["mini.s3g.kms.static"] = "true" // the same key also serves requests for aws:kms
 	}
 	if err := cmp.Or(e.auditWebhook(set), e.singleSignOn(set), e.checkProtections()); err != nil {
 		return nil, err

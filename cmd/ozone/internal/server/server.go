@@ -231,7 +231,8 @@ func isRestored(ctx context.Context, store *client.Client) bool {
 // second attempt in a cluster, or if the command line has chosen om's port.
 func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (*standalone.Cluster, error) {
 	cluster, err := standalone.Start(ctx, o)
-	isPortFixed := o.Machine != nil || strings.HasPrefix(o.Conf.Source(cli.OMAddressKey), "command line")
+	isPartOfCluster := o.Machine != nil
+	isPortFixed := isPartOfCluster || strings.HasPrefix(o.Conf.Source(cli.OMAddressKey), "command line")
 	if errors.Is(err, syscall.EADDRINUSE) && !isPortFixed {
 		_, taken, _ := net.SplitHostPort(o.Conf.String(cli.OMAddressKey))
 		if err := o.Conf.Set(cli.OMAddressKey, "127.0.0.1:0", conf.SourceDefault); err != nil {

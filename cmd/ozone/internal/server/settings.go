@@ -75,7 +75,7 @@ func (o options) configureTLS(c *conf.Config, home string) error {
 	if err != nil {
 		return err
 	}
-	caSettings := map[string]string{"mini.tls.authorities.dir": filepath.Join(dir, authorities)}
+	caSettings := map[string]string{"mini.tls.authorities.dir": filepath.Join(dir, authoritiesFolder)}
 
 	// Certificates from --certs-dir override the user's settings. Certificates found elsewhere are only defaults.
 	if hasCertsFlag {

@@ -15,8 +15,9 @@ var openIDSettings = []string{
 	"CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET", "CLAIM_NAME", "ROLE_POLICY", "SCOPES", "DISPLAY_NAME", "REDIRECT_URI",
 }
 
-// singleSignOn adds the settings for MinIO's identity provider. The names of its variables may end with an id, such as
-// _KEYCLOAK. A variable that would have no effect is an error, because these variables decide who has which rights.
+// singleSignOn translates MinIO's OpenID environment variables into settings, and adds them to set. A provider is
+// found by its CONFIG_URL variable, whose name may end with an id, as in CONFIG_URL_KEYCLOAK. An OpenID variable that
+// is still unread afterwards is an error: it may be meant to restrict access, so it must not be silently ignored.
 func (e *environment) singleSignOn(set map[string]string) error {
 	names := slices.Sorted(maps.Keys(e.values))
 	for _, name := range names {

@@ -33,6 +33,7 @@ versions and its unfinished uploads.
 				return err
 			}
 			if recursive {
+				// A bucket with snapshots cannot be deleted, so do not empty it in vain.
 				if err := checkNoSnapshots(b); err != nil {
 					return err
 				}

@@ -28,7 +28,7 @@ space is short.
   ozone sh bucket purge-history vol1/customers --prefix 4711/ --snapshots -y`,
 		RunE: s.OnURI(cli.ParsePrefix, func(ctx context.Context, uri cli.URI, c cli.Cluster, _ []string) error {
 			// This is the one live bucket or, with --deleted, every deleted bucket that had the name.
-			buckets, err := purgedBuckets(ctx, c, uri, deleted)
+			buckets, err := bucketsToPurge(ctx, c, uri, deleted)
 			if err != nil {
 				return err
 			}
@@ -64,9 +64,9 @@ space is short.
 	return cmd
 }
 
-// purgedBuckets returns the buckets whose history is to be purged: the one that the URI names or, with deleted, all
+// bucketsToPurge returns the buckets whose history is to be purged: the one that the URI names or, with deleted, all
 // deleted buckets with that name.
-func purgedBuckets(ctx context.Context, c cli.Cluster, a cli.URI, deleted bool) ([]client.Bucket, error) {
+func bucketsToPurge(ctx context.Context, c cli.Cluster, a cli.URI, deleted bool) ([]client.Bucket, error) {
 	if deleted {
 		const anyID = 0
 		return deletedBuckets(ctx, c, a, anyID)

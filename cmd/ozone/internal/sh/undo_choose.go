@@ -105,7 +105,7 @@ func (u *undo) chooseAndUndo(ctx context.Context, missing error) error {
 		return err
 	}
 	chosen := all[n-1]
-	if chosen.deleted != nil {
+	if isInDeletedBucket := chosen.deleted != nil; isInDeletedBucket {
 		return u.undoInDeletedBucket(ctx, chosen)
 	}
 	u.options.At = chosen.At

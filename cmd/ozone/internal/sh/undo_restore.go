@@ -159,11 +159,12 @@ func (u *undo) preview(ctx context.Context, limit int) *outcome {
 
 // restore carries out the undo.
 func (u *undo) restore(ctx context.Context) *outcome {
-	bar := cli.NewCounter(u.s.Err, -1, "undo "+u.bucket.Name)
+	const unknownTotal = -1
+	bar := cli.NewCounter(u.s.Err, unknownTotal, "undo "+u.bucket.Name)
 	defer bar.Close()
 	const isPreview = false
 	return u.runPlan(ctx, isPreview, func(o *outcome, steps []client.UndoStep) error {
-		done, err := u.store.Restore(ctx, u.bucket.Ref(), steps, "")
+		done, err := u.store.Restore(ctx, u.bucket.Ref(), steps, "" /* expectedOwner */)
 		// The command that reverses the undo needs the period and the author of the undo's own changes. A page without
 		// changes has zero values, so o keeps the first Before and the last After that are set.
 		o.before = cmp.Or(o.before, done.Before)
@@ -265,7 +266,7 @@ func (u *undo) exitError(result *outcome) error {
 	}
 
 	// Nothing has failed, but the undo may still have achieved less than the user asked for.
-	if err := u.takenKeysError(result); err != nil {
+	if err := u.occupiedKeysError(result); err != nil {
 		return err
 	}
 	if err := u.historyGapError(result); err != nil {
@@ -274,14 +275,14 @@ func (u *undo) exitError(result *outcome) error {
 	return u.unrestoredKeysError(result)
 }
 
-// takenKeysError returns an error if objects of a deleted bucket could not be restored, because the new bucket of the
-// same name has other objects under their keys.
-func (u *undo) takenKeysError(result *outcome) error {
+// occupiedKeysError returns an error if objects of a deleted bucket could not be restored, because the new bucket of
+// the same name has other objects under their keys.
+func (u *undo) occupiedKeysError(result *outcome) error {
 	if !result.warnings.Has(undowarning.KeyOccupied) {
 		return nil
 	}
 
-	// An undelete restores into an existing bucket only with --merge, which promises no more than the missing keys.
+	// An undelete gets here only with --merge, which asks for just the missing keys. Occupied keys are expected then.
 	if u.isUndelete() {
 		return nil
 	}

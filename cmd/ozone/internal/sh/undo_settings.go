@@ -66,9 +66,8 @@ func (u *undo) undoSettingChanges(ctx context.Context, result *outcome) error {
 	return nil
 }
 
-// reportSettingSteps prints what the undo has done with each changed setting, and adds that to the totals in result.
-// dryRun says that om has only planned these steps. result.preview, which applies to the whole undo, selects the
-// wording.
+// reportSettingSteps prints the fate of each changed setting, and adds it to the totals in result. dryRun says that no
+// setting was actually reverted, as in a preview, or in a real undo without --settings.
 func (u *undo) reportSettingSteps(result *outcome, steps []*ompb.SettingsUndo_Step, dryRun bool) {
 	for _, step := range steps {
 		result.countSetting(step)
@@ -102,8 +101,8 @@ func (u *undo) printSettingsAdvice(o *outcome, plan *ompb.SettingsUndo) {
 		fmt.Fprintln(u.s.Out, "If you have corrected a setting yourself since then, use --by.")
 	}
 
-	// KnownFromNs is set if the history of the settings does not reach back far enough.
-	if plan.KnownFromNs != 0 && u.withSettings {
+	historyIsTooShort := plan.KnownFromNs != 0
+	if historyIsTooShort && u.withSettings {
 		fmt.Fprintf(u.s.Out, "Changes of settings before %s are no longer known, and stay.\n",
 			dayAndTime(time.Unix(0, plan.KnownFromNs), time.Now()))
 	}

@@ -84,11 +84,11 @@ func (u *undo) advice(w undowarning.Warning) string {
 		return " If you need them, undo that deletion, and then repeat this undo."
 	case undowarning.CreatedInPeriod:
 		return fmt.Sprintf(` If they are damaged, use a later --at, or "ozone undo %s/KEY".`, bucketPath(u.bucket))
-	case undowarning.Expired:
-		ofAll := u.options
-		ofAll.By = ""
-		ofAll.Exact = false
-		return "\nTo restore them, and what other users have deleted or overwritten: " + u.commandLine(ofAll)
+	case undowarning.Expired: // deleted by lifecycle rules, not by the user in --by
+		forAllUsers := u.options
+		forAllUsers.By = ""
+		forAllUsers.Exact = false // --exact would also delete everybody's new objects
+		return "\nTo restore them, and what other users have deleted or overwritten: " + u.commandLine(forAllUsers)
 	case undowarning.Uploads:
 		return ` "ozone mc rm --incomplete" aborts them.`
 	case undowarning.LostDeletions:

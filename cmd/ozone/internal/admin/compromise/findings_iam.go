@@ -21,9 +21,7 @@ import (
 func (p *Plan) RemainingSignIns(wasUsed, lockoutConfirmed bool) ([]Finding, error) {
 	name := p.trace.stolenName
 	user := parse(p.present[userPrefix+name]) // the zero entity if no user has this name
-	if !wasUsed && !p.trace.isKnownName(user) {
-		// The name is probably a typo. That is an error, unless the name can belong to an external account, and the
-		// operator has confirmed its lockout.
+	if isProbablyTypo := !wasUsed && !p.trace.isKnownName(user); isProbablyTypo {
 		return reportUnknownName(name, lockoutConfirmed)
 	}
 
@@ -42,7 +40,7 @@ func (p *Plan) RemainingSignIns(wasUsed, lockoutConfirmed bool) ([]Finding, erro
 func (t *trace) isKnownName(user entity) bool {
 	isAccessKey := t.keyOwners[t.stolenName] != ""
 	switch {
-	case user.exists(), isAccessKey, t.rootIsStolen, t.roleIsStolen, t.stolenPerson != nil:
+	case user.exists(), isAccessKey, t.isRootOfRunningGateway, t.roleIsStolen, t.stolenPerson != nil:
 		return true
 	}
 	return false
@@ -76,7 +74,7 @@ func (t *trace) unverifiableSignIns(user entity) (found []Finding) {
 func (t *trace) canVerifyLockout(user entity) bool {
 	// Root cannot be disabled, and is locked out by a new password. Only a running gateway that uses the stolen name
 	// for root can report such a change.
-	if isRootOfRunningGateway := t.rootIsStolen; isRootOfRunningGateway {
+	if t.isRootOfRunningGateway {
 		return true
 	}
 

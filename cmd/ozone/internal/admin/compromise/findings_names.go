@@ -72,9 +72,12 @@ func orderRenamings(pending []renaming, names nameHolders) (found []Finding) {
 }
 
 // waitsForItself reports whether r is part of a cycle of renamings, such as a swap of two names.
+//
+// A renaming gives an entity its earlier name back, so it must wait until the current holder of that name has been
+// renamed. The loop follows this chain from holder to holder, to see whether it leads back to r.
 func (r renaming) waitsForItself(pending []renaming) bool {
 	wanted := r.earlier
-	for range pending { // no cycle is longer
+	for range pending { // a cycle has at most len(pending) steps
 		hasWantedName := func(other renaming) bool { return strings.EqualFold(other.entity.Name, wanted) }
 		i := slices.IndexFunc(pending, hasWantedName)
 		if i < 0 {

@@ -325,9 +325,8 @@ func (e entity) content() []byte {
 func (p *Plan) endRoleSessions(revocationStart time.Time) {
 	cutoff := p.sessionCutoff()
 
-	// No step is needed if the thief had no known chance to begin a session, or if an earlier revocation has already
-	// ended all sessions up to the last chance. The exception is a role that this plan has yet to disable, because the
-	// thief may have assumed that role since.
+	// The step is needed if the thief has had a chance to begin a session since sessions were last ended. It is also
+	// needed if this plan disables a role, because the thief may have assumed that role at any time until now.
 	thiefsLastChance, reason := p.trace.lastChanceOfSession(revocationStart)
 	mayHoldSession := !thiefsLastChance.IsZero() && thiefsLastChance.After(sessionsLastEnded(cutoff))
 	if !mayHoldSession && !p.disablesRole() {
@@ -366,12 +365,12 @@ func sessionsLastEnded(cutoff iam.Mark) time.Time { return cutoff.Time.Add(-Gate
 // time if there is none. reason explains how, and completes the message "end the sessions, because the key ...".
 func (t *trace) lastChanceOfSession(revocationStart time.Time) (_ time.Time, reason string) {
 	// The thief has up to two ways to assume a role. A stolen session can begin further sessions until revocationStart.
-	// Or the thief has tampered with a role or a provider: t.trustTamperedUntil is the time of the last such edit, or
+	// Or the thief has tampered with a role or a provider: t.lastTrustEdit is the time of the last such edit, or
 	// of the provider's repair. If both apply, take the later time.
-	if t.roleIsStolen && t.trustTamperedUntil.Before(revocationStart) {
+	if t.roleIsStolen && t.lastTrustEdit.Before(revocationStart) {
 		return revocationStart, "may have used one to begin others"
 	}
-	return t.trustTamperedUntil, "has changed a role or an identity provider"
+	return t.lastTrustEdit, "has changed a role or an identity provider"
 }
 
 func encode(entity any) []byte {

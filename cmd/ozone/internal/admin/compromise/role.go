@@ -11,9 +11,9 @@ import (
 
 // webAccess is what the trust policies have allowed at any time since the compromise.
 type webAccess struct {
-	toStolenRole bool // web identities could assume the stolen role
-	toAnyRole    bool // web identities could assume some role
-	fromRoles    bool // sessions of roles could assume the stolen role
+	toStolenRole         bool // web identities could assume the stolen role
+	toAnyRole            bool // web identities could assume some role
+	fromRoleToStolenRole bool // sessions of roles could assume the stolen role
 }
 
 // traceStolenRole collects suspects in case the stolen credential is a session of a role. It is called for every past
@@ -52,14 +52,14 @@ func (a *webAccess) addTrustPolicy(policy string, isStolenRole bool) {
 		a.toAnyRole = true // the first hop
 	}
 	if isStolenRole && trust.MayAdmitRoles() {
-		a.fromRoles = true // the second hop
+		a.fromRoleToStolenRole = true // the second hop
 	}
 }
 
 // addWebIdentities suspects all web identities if any could reach the stolen role, because the history records their
 // sessions under their own names, even after they have gone from one role to another.
 func (t *trace) addWebIdentities() {
-	throughOtherRole := t.webAccess.toAnyRole && t.webAccess.fromRoles
+	throughOtherRole := t.webAccess.toAnyRole && t.webAccess.fromRoleToStolenRole
 	if t.webAccess.toStolenRole || throughOtherRole {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: t.since.UnixNano()})
 	}

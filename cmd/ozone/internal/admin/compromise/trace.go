@@ -32,15 +32,15 @@ type trace struct {
 	deleted        map[deletion]entity      // see addDeletion
 	issuersToCheck []*ompb.Author           // who has given the stolen name a secret since the compromise
 	exported       bool                     // the thief has read all secrets
-	// trustTamperedUntil is when the thief last edited a role or an identity provider, or when such a provider was
+	// lastTrustEdit is when the thief last edited a role or an identity provider, or when such a provider was
 	// repaired. It is zero if the thief has edited neither.
-	trustTamperedUntil time.Time
+	lastTrustEdit time.Time
 
-	roleIsStolen bool      // see traceStolenRole
-	webAccess    webAccess // see addWebIdentities
-	stolenPerson *iam.Mark // see addPerson
-	rootIsStolen bool      // the stolen name is root's login name at a running gateway
-	stoodForRoot bool      // IAM or its history shows the stolen name as a login name or an access key of root
+	roleIsStolen           bool      // see traceStolenRole
+	webAccess              webAccess // see addWebIdentities
+	stolenPerson           *iam.Mark // see addPerson
+	isRootOfRunningGateway bool      // the stolen name is root's login name at a running gateway
+	stolenNameIsRoots      bool      // in IAM or its history, as a login name or an access key
 
 	namesakes []iam.Mark // the people who have the stolen name, if a user or a key has it too
 
@@ -85,7 +85,7 @@ func (t *trace) replayHistory(ctx context.Context, c *client.Client, present []c
 	_, err := c.VisitIAMHistory(ctx, t.since, func(author *ompb.Author, change *ompb.IAMChange) {
 		before := client.IAMDocumentFrom(change.Before)
 		if author.User == ompb.Root && author.AccessKey == t.stolenName {
-			t.stoodForRoot = true
+			t.stolenNameIsRoots = true
 		}
 		t.addKeys(before)
 		t.traceStolenRole(before)
@@ -119,10 +119,11 @@ func (t *trace) suspectRootIfStolen(ctx context.Context, c *client.Client, passw
 		return err
 	}
 	hasStolenRoot := func(gateway *ompb.AnnounceGateway) bool { return gateway.RootName == t.stolenName }
-	t.rootIsStolen = slices.ContainsFunc(gateways, hasStolenRoot)
-	isStoredKey := t.keyOwners[t.stolenName] != "" // root's additional keys do not reveal its password
-	wasLoginName := t.stoodForRoot && !isStoredKey
-	if !t.rootIsStolen && !wasLoginName {
+	t.isRootOfRunningGateway = slices.ContainsFunc(gateways, hasStolenRoot)
+	// Any other name of root is either a former login name, or an access key, which does not reveal the password.
+	isAccessKey := t.keyOwners[t.stolenName] != ""
+	wasLoginName := t.stolenNameIsRoots && !isAccessKey
+	if !t.isRootOfRunningGateway && !wasLoginName {
 		return nil
 	}
 
@@ -244,7 +245,7 @@ func (t *trace) addKeys(doc client.IAMDocument) {
 	if userName == t.stolenName {
 		t.stolenUserID = user.stableID // identifies the user even after a renaming
 		if user.isRoot() {
-			t.stoodForRoot = true
+			t.stolenNameIsRoots = true
 		}
 
 		// The user's name has been a suspect since newTrace, so only the other keys need adding.
@@ -323,23 +324,23 @@ func (t *trace) visit(author *ompb.Author, change *ompb.IAMChange) {
 // sessions under other names, so those names become suspects.
 func (t *trace) noteTrustEdit(documentName string, editedNs int64) {
 	// From the first such edit on, anybody who signs in through an identity provider could be the thief.
-	isFirstEdit := t.trustTamperedUntil.IsZero() // every edit sets this time, below
+	isFirstEdit := t.lastTrustEdit.IsZero()
 	if isFirstEdit {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: editedNs})
 	}
 	t.suspectEditedRole(documentName, editedNs)
 
 	// Remember the latest edit. The plan uses its time to tell whether sessions of roles still have to be ended.
-	t.trustTamperedUntil = time.Unix(0, editedNs)
+	t.lastTrustEdit = time.Unix(0, editedNs)
 }
 
 // noteRepair records that a legitimate user has edited a role or an identity provider that the thief had changed.
 //
 // That matters only for a provider. Unlike a role, a provider cannot be disabled, so the thief could begin sessions
-// right until the repair. The plan will end all sessions that began up to t.trustTamperedUntil.
+// right until the repair. The plan will end all sessions that began up to t.lastTrustEdit.
 func (t *trace) noteRepair(documentName string, repairedNs int64) {
 	if strings.HasPrefix(documentName, providerPrefix) {
-		t.trustTamperedUntil = time.Unix(0, repairedNs)
+		t.lastTrustEdit = time.Unix(0, repairedNs)
 	}
 }
 

@@ -96,7 +96,8 @@ func isClientContainer(root fs.FS) bool {
 	// Glob fails only for an invalid pattern.
 	cmdlineFiles, _ := fs.Glob(root, "proc/[0-9]*/cmdline")
 	dataFiles, _ := fs.Glob(root, "data/[^.]*") // skips hidden files, because the image comes with one
-	if len(cmdlineFiles) == 0 || len(dataFiles) > 0 {
+	canSeeProcesses := len(cmdlineFiles) > 0
+	if !canSeeProcesses || len(dataFiles) > 0 {
 		return false
 	}
 

@@ -20,6 +20,7 @@ type adminAPI struct {
 // adminTimeout is for one request to the admin API.
 const adminTimeout = 30 * time.Second
 
+// adminAPI returns a client for the admin API of the store that path names, as ALIAS or ALIAS/BUCKET.
 func (s *session) adminAPI(path string) (*adminAPI, error) {
 	name, _, _ := strings.Cut(path, "/")
 	a, err := s.existingAlias(name)

@@ -16,12 +16,11 @@ func (s *session) newUserCommand() *cobra.Command {
 	add := s.adminCommand("add ALIAS [ACCESSKEY [SECRETKEY]]",
 		"Create a user, or change the secret key; without one in the arguments it is read from standard input",
 		func(ctx context.Context, a *adminAPI, args []string) error {
-			// Complete args, which excludes ALIAS, to an access key and a secret key. readKeys always returns the first
-			// two lines of standard input, with "" for a missing line.
+			// args holds what follows ALIAS. The keys that it lacks come from standard input, one on each line.
 			if len(args) == 0 {
-				args = s.readKeys()
+				args = s.readTwoLines()
 			} else if len(args) == 1 {
-				secretKey := s.readKeys()[0] // here the input begins with the secret key
+				secretKey := s.readTwoLines()[0]
 				args = append(args, secretKey)
 			}
 			user := map[string]string{"secretKey": args[1], "status": "enabled"}

@@ -170,7 +170,7 @@ func (s *session) newAliasSetCommand(name string) *cobra.Command {
 		func(ctx context.Context, args []string) error {
 			a.URL = strings.TrimRight(args[1], "/")
 			if len(args) == 2 {
-				args = append(args, s.readKeys()...)
+				args = append(args, s.readTwoLines()...)
 			}
 			if len(args) != 4 {
 				return errors.New("an access key needs a secret key")
@@ -185,9 +185,8 @@ func (s *session) newAliasSetCommand(name string) *cobra.Command {
 	return cmd
 }
 
-// readKeys reads the access key and the secret key from standard input. Both are empty if there
-// is none.
-func (s *session) readKeys() []string {
+// readTwoLines returns the first two lines of standard input, trimmed, with "" for a missing line.
+func (s *session) readTwoLines() []string {
 	keys := make([]string, 2)
 	lines := bufio.NewScanner(s.in)
 	for i := range keys {

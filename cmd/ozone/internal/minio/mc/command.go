@@ -20,18 +20,18 @@ func command(use, short string, run func(ctx context.Context, args []string) err
 	return cmd
 }
 
-// asInUsage returns the check of the number of arguments for a usage such as "list ALIAS [USER]". Those in brackets
-// are optional, one with "..." can be repeated, and flags come last.
+// asInUsage derives a check of the number of arguments from a usage line. For example, "list ALIAS [USER] --flag"
+// accepts one or two arguments. Brackets make an argument optional, and "..." lets it repeat.
 func asInUsage(use string) cobra.PositionalArgs {
 	arguments, _, _ := strings.Cut(use, " --")
 	words := strings.Fields(arguments)[1:] // without the name of the command
 	required := 0
-	brackets := 0 // that are open; one pair can span words, as in [ACCESSKEY SECRETKEY]
+	openBrackets := 0 // one pair can span words, as in [ACCESSKEY SECRETKEY]
 	for _, word := range words {
-		if brackets == 0 && word[0] != '[' {
+		if openBrackets == 0 && word[0] != '[' {
 			required++
 		}
-		brackets += strings.Count(word, "[") - strings.Count(word, "]")
+		openBrackets += strings.Count(word, "[") - strings.Count(word, "]")
 	}
 	switch {
 	case strings.Contains(arguments, "..."):

@@ -122,7 +122,9 @@ func (d *download) Read(p []byte) (n int, _ error) {
 	if d.digest != nil {
 		d.digest.Write(p[:n])
 	}
-	if d.offset < d.info.Size && !errors.Is(d.err, io.EOF) {
+
+	expectsMore := d.offset < d.info.Size
+	if expectsMore && !errors.Is(d.err, io.EOF) {
 		return n, d.err
 	}
 	if d.err = d.verify(); d.err != nil {

@@ -76,7 +76,7 @@ func (s *session) keepMirroring(ctx context.Context, from, to folder, m *mirrori
 		start := time.Now()
 		if err := s.mirror(ctx, from, to, m); err != nil && ctx.Err() == nil {
 			onlySkippedFiles := errors.As(err, new(skippedFiles))
-			// Only the first round can end the command, and only if more than single files have failed.
+			// Give up only if the very first round fails as a whole. Skipped files and later failures are retried.
 			if first && !onlySkippedFiles {
 				return err
 			}

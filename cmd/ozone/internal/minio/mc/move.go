@@ -113,8 +113,8 @@ func absolute(p string) string {
 	}
 }
 
-// same reports whether from/name and to/newName are the same file or object. It assumes that two buckets are in the
-// same store, which mayBeOneStore checks.
+// same reports whether from/name and to/newName are the same file or object. Objects are compared only by bucket and
+// key. Whether both are on the same server is a separate question; see mayBeOneStore.
 func same(from folder, name string, to folder, newName string) bool {
 	switch from := from.(type) {
 	case localFolder:
@@ -136,9 +136,11 @@ func same(from folder, name string, to folder, newName string) bool {
 
 const adviceForTwoStores = " (if these are two different stores, use cp and rm)"
 
-// mayBeOneStore reports whether two folders, both local or both remote, may be in one store. Different addresses can
-// lead to the same store, and S3 has no id for a store. So the object f/name is looked up at both addresses. Only a
-// missing or a different object proves that there are two stores; after any other failure, the answer is true.
+// mayBeOneStore returns false only if two folders are certain to be in different stores. The folders must be both local
+// or both remote.
+//
+// Two addresses can lead to the same store, and S3 has no id for a store. So the object f/name is looked up at both. If
+// it is missing or different at the other address, there are two stores. Any other failure proves nothing.
 func mayBeOneStore(ctx context.Context, f, other folder, name string) bool {
 	a, remote := f.(bucketFolder)
 	b, _ := other.(bucketFolder)

@@ -194,7 +194,7 @@ func (s *session) removeUploads(ctx context.Context, t target, o *removal, wante
 		switch {
 		case u.Err != nil:
 			return u.Err
-		case !o.recursive && u.Key != t.key: // the key itself sorts before all others with its prefix
+		case !o.recursive && u.Key != t.key: // the uploads of t.key are listed first, so none of them is left
 			return nil
 		case !wanted(u.Key, entry{u.Size, u.Initiated}):
 			continue

@@ -14,7 +14,8 @@ import (
 	"github.com/u-root/u-root/pkg/tarutil"
 )
 
-// tarArchive has the options that "kubectl cp" uses: "tar cf - PATH" and "tar -xmf - -C FOLDER".
+// tarArchive defines the flags of a minimal tar, and returns the function that runs it. It supports what "kubectl cp"
+// uses: "tar cf - PATH" and "tar -xmf - -C FOLDER".
 func tarArchive(f *pflag.FlagSet) func([]string) error {
 	create := f.BoolP("create", "c", false, "")
 	extract := f.BoolP("extract", "x", false, "")

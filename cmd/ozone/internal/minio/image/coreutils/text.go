@@ -259,7 +259,8 @@ func tr(f *pflag.FlagSet) func([]string) error {
 				}
 				c = to[min(i, len(to)-1)] // a shorter second set is padded with its last byte
 			}
-			maySqueeze := *squeezes && int(c) == last
+			repeatsLast := int(c) == last
+			maySqueeze := *squeezes && repeatsLast
 			isSqueezed := maySqueeze && slices.Contains(to, c)
 			if !isSqueezed {
 				_ = out.WriteByte(c) // Flush returns the error
