@@ -71,28 +71,29 @@ func (a *Control) identifySigner(r *request.Request) error {
 // Identify finds the caller, calls verify with the caller's secret, and on success records the caller in r. token is
 // the session token of temporary credentials, or "".
 func (a *Control) Identify(r *request.Request, token string, verify func(secret string) error) error {
-	for {
-		caller, secret, err := a.findCaller(r, token)
-		if err != nil {
+	caller, secret, err := a.findCaller(r, token)
+	if err != nil {
+		return err
+	}
+	err = verify(secret)
+	if err != nil && a.credentials.EvictUnlessFresh(request.Text(r.Auth.AccessKey)) {
+		// The secret may have changed since it was cached, so try again with the secret from om. Do that only once,
+		// because the answer of a slow om never counts as fresh.
+		if caller, secret, err = a.findCaller(r, token); err != nil {
 			return err
 		}
 		err = verify(secret)
-		if err != nil && a.credentials.EvictUnlessFresh(request.Text(r.Auth.AccessKey)) {
-			// The secret may have changed since it was cached, so try again with the secret from om. A secret that was
-			// requested less than a second ago is not evicted, so the loop ends as soon as om answers that quickly.
-			continue
-		}
-		if token == "" { // the secret of a session is random, and needs no protection from guessing
-			// Judge delays the answer if this client has sent many wrong signatures.
-			a.Guesses.Judge(r.Client, r.Auth.AccessKey, err == nil)
-		}
-		if err == nil {
-			r.Caller = caller
-			r.Secret = secret
-			r.Token = token
-		}
-		return err
 	}
+	if token == "" { // the secret of a session is random, and needs no protection from guessing
+		// Judge delays the answer if this client has sent many wrong signatures.
+		a.Guesses.Judge(r.Client, r.Auth.AccessKey, err == nil)
+	}
+	if err == nil {
+		r.Caller = caller
+		r.Secret = secret
+		r.Token = token
+	}
+	return err
 }
 
 // verifySignature checks that r was signed with secret, and that the signature covers the requested operation.

@@ -134,7 +134,7 @@ func (s *Service) authenticateSessionStarter(ctx context.Context, find FindCrede
 	// The release candidate of Mini Ozone issued tokens for roles without a proof, and these stay valid.
 	needsNoProof := session.Proof == nil && session.Kind == roleSession
 
-	for {
+	for isRetry := false; ; isRetry = true {
 		user, secret, err := s.authenticate(ctx, find, permanentKey, noSessionToken, s.now())
 		if err != nil {
 			return nil, err
@@ -143,9 +143,9 @@ func (s *Service) authenticateSessionStarter(ctx context.Context, find FindCrede
 			return user, nil
 		}
 
-		// The cached secret may be older than the session, so evict it and try again. The cache refuses to evict a
-		// secret that it has only just fetched, which ends the loop.
-		if evicted := s.cfg.EvictCredential(permanentKey); !evicted {
+		// The cached secret may be older than the session, so evict it and try again. Do that only once, because the
+		// answer of a slow om never counts as fresh.
+		if isRetry || !s.cfg.EvictCredential(permanentKey) {
 			temporaryKey := session.Key // the key that the client has sent
 			return nil, s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", temporaryKey)
 		}

@@ -51,6 +51,18 @@ func TestSessionsEndWithTheirSecret(t *testing.T) {
 	if err := begin("new")(other); err != nil {
 		t.Errorf("a gateway with an older secret in its cache: %v", err)
 	}
+
+	evictions := 0
+	withSlowOM := newService(t, m, Config{SessionKey: key, EvictCredential: func(string) bool {
+		evictions++
+		return evictions < 10 // the answer of a slow om never counts as fresh
+	}}, secrets)
+	if old(withSlowOM) == nil {
+		t.Error("with a slow om, a session survives the secret that began it")
+	}
+	if evictions != 1 {
+		t.Errorf("evictions with a slow om: got %d, want 1", evictions)
+	}
 }
 
 // After the administrator's secret has been changed in the configuration, sessions of root end too.
