@@ -16,6 +16,7 @@ import (
 //
 //	USER put|append KEY SIZE      USER delete KEY...      USER tag KEY      USER rename KEY NEW
 //	USER import KEY SIZE          writes a copy from another store, dated in the future
+//	USER import-old KEY SIZE      the same, dated an hour ago
 //	USER erase KEY N              deletes the key's Nth newest version by its id
 //	USER recreate                 deletes the bucket, and creates another with its name
 //	versioning STATUS, snapshot NAME, wait DURATION
@@ -72,13 +73,16 @@ func (s *undoScenario) run(command, arguments string) string {
 
 func (s *undoScenario) change(user, verb string, words []string) *ompb.Request {
 	switch verb {
-	case "put", "import":
+	case "put", "import", "import-old":
 		req := commit("bkt", words[0], nil, block(s.index, s.number(words[1])))
 		if words[1] == "0" {
 			req = commit("bkt", words[0], nil)
 		}
-		if verb == "import" {
+		switch verb {
+		case "import":
 			req.GetCommitKey().ModifiedNs = s.now + int64(time.Minute)
+		case "import-old":
+			req.GetCommitKey().ModifiedNs = s.now - int64(time.Hour)
 		}
 		return req
 	case "append":

@@ -323,8 +323,10 @@ func (p *planner) wouldChangeVisibleContent(version *ompb.KeyInfo) bool {
 	// version hide a client's later write (see wouldHideLaterWrite in om/state). An imported version has no such
 	// protection.
 	top := p.Newest() // the current object or a delete marker, or nil
-	isMisdated := version.Serial < top.GetSerial()
-	return !isMisdated
+	if topWasWrittenLater := version.Serial < top.GetSerial(); !topWasWrittenLater {
+		return true
+	}
+	return p.WithOrder(sortKeyOf(top)).GetImported() // Newest does not decode this field
 }
 
 // findProtectedObject returns the object that must remain visible after the undo, or nil. An ordinary undo promises to
