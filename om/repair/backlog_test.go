@@ -60,3 +60,16 @@ func TestOrderToASilentDatanodeIsNoProgress(t *testing.T) {
 		t.Errorf("got %+v with the silent datanodes %v", b, silent)
 	}
 }
+
+// New machines would allow both a safer spread of the present shards and more parity, but have no space for either.
+func TestOptionalMoveDoesNotMakeAConversionWaitForASpare(t *testing.T) {
+	c := encoded(t, "aabb", rs22, 1)
+	for _, machine := range "ccdde" {
+		c.addDisk(string(machine)).capacity = smallReserve
+	}
+	c.setScheme("rs-6-3-1024k")
+	c.pass(10 * time.Minute)
+	if got := c.repl.Backlogs(nil)[ompb.WorkConversion]; got.Obstacle != NoSpace {
+		t.Errorf("got %+v, want the obstacle %v", got, NoSpace)
+	}
+}

@@ -133,14 +133,15 @@ func (p *plan) simulatePendingDeletions(findings []Finding) {
 // eligible for their new replica or shard.
 //
 // p must have planned all findings without limits on orders or space. A container that still gets no new copy is taken
-// to lack a datanode. That also catches containers that were left out for another reason, such as an optional move,
-// which a trial plan skips.
+// to lack a datanode. Optional moves do not count, because a trial plan skips them.
 func (p *plan) findContainersWithoutTarget(forecast *Forecast, findings []Finding) {
 	forecast.WithoutTarget = map[uint64]bool{}
 	forecast.AwaitsMachine = map[uint64]bool{}
 	for i := range findings {
 		info := findings[i].Container.Info
-		needsNewCopy := len(findings[i].copyActions()) > 0
+		needsNewCopy := slices.ContainsFunc(findings[i].copyActions(), func(action evaluation.Action) bool {
+			return p.reasonForAction(&findings[i].Container, action) != forImprovement
+		})
 		if needsNewCopy && !p.getsNewCopies(info.Id) {
 			forecast.WithoutTarget[info.Id] = true
 			// The problem may solve itself if one of the container's machines is only switched off.
