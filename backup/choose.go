@@ -227,7 +227,7 @@ func youngestLineageUpTo(points []Point, limit time.Time) []Point {
 // point of the copy. The caller has checked that, by its own clock, the copy was already writing before T.
 func (s succession) rulesOut(ofCopy, old Point, oldLineage []Point) bool {
 	if !s.wasRestoredAfter(ofCopy, old) {
-		return false // the old store was still writing after the restore
+		return false // nothing shows that old was written before the restore
 	}
 
 	// The points that follow old are dated after T. If one of them already existed when the copy was restored, the old

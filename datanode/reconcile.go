@@ -213,8 +213,8 @@ func (r *reconcile) reconcileAll(ctx context.Context) error {
 	return nil
 }
 
-// reconcileNamedBlocks reconciles only the blocks that om's order lists. A reader has reported them as damaged, so
-// their content is always verified.
+// reconcileNamedBlocks reconciles only the blocks that om's order lists. A reader or the scrubber has reported them as
+// bad, so their content is always verified.
 func (r *reconcile) reconcileNamedBlocks(ctx context.Context, blockIDs []uint64) error {
 	for _, blockID := range blockIDs {
 		page, err := r.listOne(ctx, blockID)
@@ -273,7 +273,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	}
 	for _, block := range unlistedToCopy {
 		_, hasOwnCopy := ownUnlisted[block.Local]
-		workers.Go(func() error { return r.copyUnlisted(workerCtx, block, hasOwnCopy) })
+		workers.Go(func() error { return r.copyUnused(workerCtx, block, hasOwnCopy) })
 	}
 	if err := workers.Wait(); err != nil {
 		return err
@@ -324,7 +324,7 @@ func (r *reconcile) startListedBlocks(ctx context.Context, workers *errgroup.Gro
 		// encoding is the exception: it removes the old replicas, from which clients may still be reading the block.
 		if r.changesEncoding && !isStored {
 			const hasOwnCopy = false
-			workers.Go(func() error { return r.copyUnlisted(ctx, block, hasOwnCopy) })
+			workers.Go(func() error { return r.copyUnused(ctx, block, hasOwnCopy) })
 		}
 	}
 }

@@ -197,10 +197,10 @@ func listBlocks(ctx context.Context, src lister, req *dnpb.ListBlocksRequest) (*
 	return src.ListBlocks(ctx, req)
 }
 
-// copyUnlisted tries to copy a block that no object uses at present. Such a block can still matter: its writer may be
+// copyUnused tries to copy a block that no object uses at present. Such a block can still matter: its writer may be
 // about to commit it, or a client may still be reading a deleted object. The block comes from this datanode's old log
 // file if possible, and otherwise from other datanodes.
-func (r *reconcile) copyUnlisted(ctx context.Context, block wantedBlock, hasOwnCopy bool) error {
+func (r *reconcile) copyUnused(ctx context.Context, block wantedBlock, hasOwnCopy bool) error {
 	ownDiskFailed := false
 	if hasOwnCopy {
 		err := r.repair.Keep(ctx, block.Local) // copies the block from the old log to the new one

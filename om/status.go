@@ -186,7 +186,7 @@ func (s *Server) watchProblems() {
 }
 
 // missingPaths returns the paths of up to shownMissing objects whose data is missing, and whether there are more. If
-// past is set, it lists past versions and parts instead of current objects.
+// past is set, it lists past (soft-deleted) versions and parts of uploads instead.
 func (t *leaderState) missingPaths(ctx context.Context, past bool) (paths []string, more bool, _ error) {
 	if !t.repair.HasMissing(past) {
 		return nil, false, nil

@@ -53,7 +53,7 @@ type storage interface {
 type version struct {
 	name, id, etag      string
 	size                int64 // as stored
-	isMarkerOrUntrusted bool  // it is a delete marker, or was stored after the attack
+	isMarkerOrUntrusted bool  // it is a delete marker or the backup's folder, or was stored after the attack
 }
 
 // currentVersion is the version id with which storage.get reads the newest version of a file.

@@ -228,7 +228,7 @@ func (c *container) verify(ctx context.Context, r row, buf []byte, take func(off
 }
 
 // readVerified fills data from offset off of a block, and verifies it against the manifest, which has one checksum for
-// every format.Unit bytes. The range must consist of whole units.
+// every format.Unit bytes. The range must consist of whole units, of which the block's last may be short.
 func (c *container) readVerified(m format.Manifest, off uint64, data []byte) error {
 	if err := readPieces(c.file, m.Pieces, off, data); err != nil {
 		return c.readError(err)

@@ -107,8 +107,8 @@ func (c *container) usedBytes() uint64 {
 	return max(c.index.bytes, uint64(c.allocated+unmeasured))
 }
 
-// report describes the disk for a heartbeat. used is the total size of its containers. A disk that cannot take new
-// containers reports no remaining space, along with the most serious reason.
+// report describes the disk for a heartbeat. used is the total size of its containers. A disk that has failed, cannot
+// be measured or is out of inodes reports no remaining space, along with the most serious of these reasons.
 func (d *disk) report(used uint64) *dnpb.Disk {
 	r := &dnpb.Disk{Path: d.Dir, Used: used}
 	r.BusyPercent = d.busyPercent()

@@ -123,7 +123,7 @@ func (s *Set) RemoveSpares(id LogID) error {
 	return errors.Join(errs...)
 }
 
-// closeReappeared begins to close every container for which startup has found both a log and a tombstone (s.gone).
+// closeReappeared begins to close every container for which startup has found both a log and a tombstone.
 //
 // This happens if a container was closed or removed while the disk with its log was missing, and that disk is now back.
 // The log may still say that it is open, but the tombstone shows that the container must take no new blocks.

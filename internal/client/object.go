@@ -49,7 +49,8 @@ type PutOptions struct {
 // returning.
 //
 // On success, the data is on stable storage on every replica that was written, and the object is in om's log. After
-// ozerr.Timeout, the object may or may not exist. After any other error, nothing of the write is visible.
+// an error that leaves the outcome of the commit unknown, such as ozerr.Timeout or ozerr.Unavailable (see
+// commitFailed), the object may or may not exist. After any other error, nothing of the write is visible.
 //
 // Errors from body and from om's CommitKey, such as ozerr.InvalidWriteOffset, are passed on. If too few datanodes
 // could be written to, the error is ozerr.Unavailable.

@@ -331,7 +331,7 @@ func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions
 		sum.Kept += page.GetKept()
 		sum.Locked += page.GetLocked()
 		sum.Shared += page.GetShared()
-		sum.Forks = page.GetForks() // names the forks of the whole bucket, so there is nothing to add up
+		sum.Forks = page.GetForks() // only the last page names the bucket's forks
 		after = page.GetNext()
 		if len(after) == 0 {
 			return sum, nil

@@ -186,7 +186,7 @@ type newerCounter struct {
 }
 
 // count counts the objects in a folder that are newer than the restored state, and that the undo will not remove. All
-// calls share a budget of pages. If the budget runs out, the result is a lower bound, and is marked as Unfinished.
+// calls share a budget of pages. If the budget runs out, the result is a lower bound, marked as PartlyCounted.
 func (n *newerCounter) count(ctx context.Context, folderName string) (undowarning.Folder, error) {
 	// Repeat the request that planned the undo, for this folder only and from the first page.
 	request := proto.CloneOf(n.planRequest)

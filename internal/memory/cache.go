@@ -32,9 +32,9 @@ func NewCache[K comparable, V any](capacity int64) *Cache[K, V] {
 	return c
 }
 
-// Add stores a value, and evicts the oldest entries if it does not fit. bytes is the size of the memory that the key
-// and the value point to. If the key is a substring of a request, the caller must clone it, or the cache would keep the
-// whole request in memory.
+// Add stores a value, and evicts the least recently used entries if it does not fit. bytes is the size of the memory
+// that the key and the value point to. If the key is a substring of a request, the caller must clone it, or the cache
+// would keep the whole request in memory.
 func (c *Cache[K, V]) Add(key K, value V, bytes int) {
 	entry := sized[V]{value: value, bytes: int64(bytes) + entryOverhead}
 	c.mu.Lock()

@@ -47,7 +47,7 @@ type reading struct {
 	crc            uint32
 	chunk          []byte   // the last one
 	problem        *flaw    // the first one
-	damagedOffsets []uint64 // their offsets
+	damagedOffsets []uint64 // of the checksum units that are damaged or unreadable
 }
 
 func (r *reading) fail(f flaw) {

@@ -67,7 +67,7 @@ func (t *amqpTarget) connect(ctx context.Context) (err error) {
 	if t.socket, err = t.dial(ctx); err != nil {
 		return err
 	}
-	// The handshake in t.open takes no context, so within interrupts it by closing the socket if ctx ends.
+	// The handshake in t.open takes no context, so it is interrupted by closing the socket if ctx ends.
 	return closeOnCancel(ctx, t.socket, t.open)
 }
 

@@ -151,9 +151,9 @@ func (s *Service) evictForSpace(ctx context.Context, round roundState, goal *evi
 	return false, nil
 }
 
-// evictReplacedByUndo evicts the last day's past versions, without the usual exemption for those that an undo has
-// replaced. For example, undoing a ransomware attack moves the encrypted objects into the history, where they may fill
-// the disks. stop is true once the goal is met or a page of work is done.
+// evictReplacedByUndo evicts versions that were removed in the last day, without the usual exemption for those that an
+// undo has replaced. For example, undoing a ransomware attack moves the encrypted objects into the history, where they
+// may fill the disks. stop is true once the goal is met or a page of work is done.
 func (s *Service) evictReplacedByUndo(ctx context.Context, round roundState, buckets []bucket,
 	goal *evictionGoal) (stop bool, err error) {
 	for _, bkt := range buckets {

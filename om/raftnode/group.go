@@ -29,7 +29,7 @@ type Group struct {
 }
 
 // Group returns this node's view of the raft group, which may be out of date. The node counts as fresh only if it has
-// no stored state and knows of no leader.
+// stored no entries beyond the bootstrap, and knows of no leader.
 func (n *Node) Group() (Group, error) {
 	stored, err := n.readState()
 	if err != nil {

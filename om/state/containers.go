@@ -124,8 +124,8 @@ func (c *call) setContainerReplicas(container *ompb.ContainerInfo,
 	return containerResponse(container), nil
 }
 
-// fenceContainers makes om refuse any further commit of a block in the given containers (see checkBlocks), which must
-// be closed. A block in them that om does not list is then certain to be garbage.
+// fenceContainers makes om refuse to commit new blocks in the given containers (see checkBlocks), which must be closed
+// or quasi-closed. A block in them that om does not list is then certain to be garbage.
 //
 // Invariant: a datanode removes a block that om does not list only if its container was fenced before the list was
 // read.

@@ -20,8 +20,8 @@ func (c *call) deleteKeys(bucket *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Re
 
 	out := &ompb.DeleteResults{}
 	for i, target := range r.Keys {
-		// The first item of a raft entry is exempt from the limit. Count each key as an item, or the whole batch
-		// could be exempt.
+		// The first item with blocks in a raft entry is exempt from the limit. Count each key as an item, or the whole
+		// batch could be exempt.
 		c.beginNextItem()
 		result := &ompb.DeleteResult{}
 		err := c.deleteKeyOrVersion(bucket, target, r.Lifecycle, result)

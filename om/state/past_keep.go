@@ -198,8 +198,8 @@ func (c *call) describeRemoval(bucket *ompb.BucketInfo, why cause, version, repl
 		Unlisted: version.DeleteMarker || !why.inChangeSets,
 	}
 
-	// A later undo sends the removal to the replication targets, unless SentTo counts them all. Lifecycle expirations
-	// must never be replicated, so they are recorded as sent too.
+	// A later undo with --exact sends the removal to the replication targets, unless SentTo counts them all. Lifecycle
+	// expirations must never be replicated, so they are recorded as sent too.
 	if countsAsSent := why.replicates || why.expires; countsAsSent {
 		record.SentTo = c.targetsOfRemoval(bucket, version)
 	}

@@ -315,8 +315,8 @@ func (c *call) queueScanned(target *ompb.ReplicationTarget, version *ompb.KeyInf
 	}
 }
 
-// reliesOnScan reports whether a version predates a replication rule, and the rule has asked for such versions to be
-// replicated too. A background scan of the bucket finds and queues them.
+// reliesOnScan reports whether a replication rule has asked for existing versions to be replicated too, and the version
+// existed at that time. A background scan of the bucket finds and queues such versions.
 func reliesOnScan(rule *ompb.ReplicationRule, version *ompb.KeyInfo) bool {
 	if !rule.Scanning { // all rules of a target share one scan, and this rule has not asked for it
 		return false

@@ -291,13 +291,13 @@ func (i *Identity) CheckActivation(key *client.AccessKey) error {
 
 // deleteAccessKey deletes the user's access key that the parameter AccessKeyId names.
 func deleteAccessKey(c *call, user *Identity) (fields, error) {
-	// A user can also sign with its name and password. The API shows that pair as one more key, the name key.
+	// A user can also sign with its name and password. The API shows that pair as one more access key.
 	passwordKey, hasPassword, err := c.passwordAsAccessKey(user)
 	if err != nil {
 		return nil, err
 	}
 
-	// Deleting the name key means revoking the password, which is in om's table of users.
+	// Deleting that key means revoking the password, which is in om's table of users.
 	if hasPassword && c.Form.Get("AccessKeyId") == passwordKey.ID {
 		return nil, c.dir.changeUserRow(c.ctx, func() error { return c.dir.store.RevokeSecret(c.ctx, user.Name) })
 	}

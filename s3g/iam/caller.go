@@ -288,7 +288,8 @@ func (s *State) principalOf(who *Identity) *authz.Principal {
 		principal.Limits = []authz.Limit{limit}
 	}
 
-	// A policy can refer to an identity by its present name, or by its permanent id.
+	// A policy can refer to an identity by its present name, or by its permanent id. For users from the command
+	// "ozone s3", the name serves as that id.
 	byID := who.permanentID()
 	if who.Kind == User {
 		hasAccountARN := who.countsAsAccount() // some users can also be named as arn:aws:iam::NAME:root

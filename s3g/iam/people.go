@@ -52,7 +52,7 @@ const unverifiedPrefix = "unverified:"
 // nameIn returns a person's name from the claims of a token: the e-mail address if the identity provider has verified
 // it, or else the user name. It returns "" if neither is usable.
 func nameIn(claims map[string]any) string {
-	// The claim email_verified must be present, and must not say no.
+	// The claim email_verified must be present and true. isUnverified alone would accept a missing claim.
 	isVerified := claims["email_verified"] != nil && !isUnverified(claims, "email")
 	if email, _ := claims["email"].(string); isVerified && isReadableName(email) {
 		return email

@@ -110,8 +110,8 @@ func (a Auth) pathFormsV2(u *url.URL) []string {
 	return forms
 }
 
-// stringToSignV2 returns the text that Signature Version 2 signs. A subresource with an empty value appears as
-// "?uploads=" with keepEqualsSign, and as "?uploads" without.
+// stringToSignV2 returns the text that Signature Version 2 signs. A subresource that was sent as "?uploads=" stays so
+// with keepEqualsSign, and otherwise becomes "?uploads".
 func (a Auth) stringToSignV2(r *http.Request, path string, keepEqualsSign bool) string {
 	isPresigned := a.Kind == QueryV2
 	date := r.Header.Get("Date")

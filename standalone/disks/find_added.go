@@ -81,8 +81,8 @@ func (s *Set) searchPatterns() []string {
 	return patterns
 }
 
-// findLabels searches the folders that match the glob pattern.Path, such as /mnt/*, for disks that were added to this
-// store with "ozone admin disk add". It returns their paths by disk id. A disk counts as this store's if its label
+// findLabels searches the folders that match the glob pattern.Path, such as /mnt/*, for disks that were added to an
+// earlier store with "ozone admin disk add". It returns their paths by disk id. A disk counts only if its label
 // lists a folder from the server's command line.
 //
 // The pattern is wrapped in a Disk to suit probePaths, which gives up on a search that hangs on a dead mount.

@@ -93,7 +93,8 @@ func (a *consensus) propose(proposed *state) bool {
 	// Even a proposal that is never committed may reach some disks, so its number is used up for good.
 	a.highestGeneration++
 	proposed.Generation = a.highestGeneration
-	// A disk that this proposal leaves out may be outdated, so it must not win a later tie between the voters.
+	// A disk that this proposal leaves out must not win a later tie: the labels of the other disks may now allow them
+	// to start without it (see winsTie).
 	a.inUseSinceCommit = common(a.inUseSinceCommit, proposed.InUse)
 
 	a.uncommitted = true // no write is acknowledged until the commit

@@ -57,7 +57,7 @@ func startsAfterFolderName(opts client.ListOptions) bool {
 func Index(ctx context.Context, store Store, bucket client.BucketRef, opts client.ListOptions) (client.Listing, error) {
 	wantsFolders := opts.Delimiter == "/"
 	// goofys reads one folder by listing all keys from that folder's name on. We refuse that: a folder such as
-	// .snapshot/<timestamp>/ can be read but is never listed here, so goofys would take it to be empty.
+	// .snapshot/<timestamp>/ can be read, but its keys are never listed here, so goofys would take it to be empty.
 	wantsKeys := opts.Delimiter == "" && !startsAfterFolderName(opts)
 	if !wantsFolders && !wantsKeys {
 		return client.Listing{}, ozerr.New(ozerr.InvalidRequest,

@@ -61,7 +61,8 @@ type Container struct {
 func (c *Container) IgnoresUnlistedBlocks() bool { return c.Info.Fenced || c.Fruitless }
 
 // AllMayLackBlocks reports whether the container's copies may all lack the same blocks, so that their being equal does
-// not prove them complete. That is the case if one copy has unexplained gaps, and no copy is known to be complete.
+// not prove them complete. That is the case if a copy in the replica set has unexplained gaps, and none in the set is
+// known to be complete.
 func (c *Container) AllMayLackBlocks() bool {
 	anyHasGaps := false
 	for _, held := range c.Members() {

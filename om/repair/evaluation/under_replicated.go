@@ -240,7 +240,7 @@ func (ev *evaluator) surplusMayHaveUniqueBlocks() bool {
 // hasCopiesToGiveUp reports whether om intends to delete other copies of a replicated container that has just one
 // usable replica in its replica set.
 func (ev *evaluator) hasCopiesToGiveUp() bool {
-	// Shards are never part of a replica set, so they are always surplus.
+	// The container is replicated, so any shards are outside its replica set, however few replicas it has.
 	if hasLeftoverShards := len(ev.Strays) > 0; hasLeftoverShards {
 		return true
 	}

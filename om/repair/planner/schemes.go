@@ -145,6 +145,7 @@ func (c *Cluster) ChooseScheme(container *evaluation.Container, wanted ompb.Sche
 	}
 
 	// Widening means more data shards with the same parity, as from 2+2 to 4+2. It saves space, but adds no safety.
+	// A widening that is already under way does not count here, because it must be finished.
 	widens := c.wouldBeginWidening(container, wanted)
 	onlySavesSpace := widens || replacesEquallySafeReplicas(current, wanted)
 	hasLittleData := blocks > 0 && bytes < minBytes

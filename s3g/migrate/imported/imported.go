@@ -88,7 +88,7 @@ func (s Handlers) beginImport(r *request.Request, on *request.Resource, importAc
 		return nil, err
 	}
 	r.Imports = true
-	markAsReplica(r) // a version that comes from another store is not replicated any further
+	markAsReplica(r) // om does not queue this write for replication, though a later scan may send the version
 	return from, nil
 }
 

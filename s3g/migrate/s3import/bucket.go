@@ -25,7 +25,7 @@ type bucketImport struct {
 
 	// The source:
 	sourceVersioningStatus string // its status; "": it has never had versions
-	sourceVersioned        bool   // versioning is not ""
+	sourceVersioned        bool   // sourceVersioningStatus is not ""
 	sourceHasLock          bool   // it has an object lock
 	goneFromSource         bool   // it does not have the bucket
 	// sourceIsMinIO means that ACLs have no effect at the source, and bucket policies none for users.

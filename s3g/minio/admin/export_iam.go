@@ -117,7 +117,7 @@ func asMinIOPolicy(stored string) (document json.RawMessage, ok bool) {
 		return nil, false
 	}
 	// An edit through the IAM API may have made the policy invalid for MinIO, so validate it as if it were being
-	// imported. The stored form differs from MinIO's only in its Version field.
+	// imported. The stored form is a MinIO policy with a private value in its Version field.
 	validated, err := authz.FromMinIO([]byte(stored))
 	if err != nil {
 		return nil, false

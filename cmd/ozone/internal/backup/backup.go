@@ -185,7 +185,7 @@ func groupByDay(points []backup.Point) (groups [][]backup.Point) {
 }
 
 // sameDayAndStore reports whether two restore points were made on the same day by the same store. A restored store can
-// continue the backup of its original. Their points differ in Recovery, the time at which the store was restored.
+// continue the backup of its original. Their points differ in the time at which the store was restored.
 func sameDayAndStore(a, b backup.Point) bool {
 	dayA, _ := dayAndClock(a)
 	dayB, _ := dayAndClock(b)

@@ -17,7 +17,7 @@ var openIDSettings = []string{
 
 // singleSignOn translates MinIO's OpenID environment variables into settings, and adds them to set. A provider is
 // found by its CONFIG_URL variable, whose name may end with an id, as in CONFIG_URL_KEYCLOAK. An OpenID variable that
-// is still unread afterwards is an error: it may be meant to restrict access, so it must not be silently ignored.
+// is still unread afterwards may be meant to restrict access. So it is an error, unless its value turns it off.
 func (e *environment) singleSignOn(set map[string]string) error {
 	names := slices.Sorted(maps.Keys(e.values))
 	for _, name := range names {
