@@ -90,8 +90,8 @@ func (v *verifier) checkCopyOfMarker(ctx context.Context, ref client.KeyRef, mar
 
 // mayBeLifecycleMarker reports whether a version is a delete marker that a lifecycle rule of the source may have added.
 func (v *verifier) mayBeLifecycleMarker(key string, o *client.Object) bool {
-	// Imported is set on a marker from another store, and on one that a lifecycle rule has put on an imported version.
-	if !o.DeleteMarker || o.Imported {
+	// Even a marker that is flagged as imported qualifies, because it inherits the flag from the version that expired.
+	if !o.DeleteMarker {
 		return false
 	}
 	// We do not know the object that the marker hides, so assume one that is likely to expire. Its zero date makes it
