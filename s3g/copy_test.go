@@ -32,6 +32,9 @@ func (s *observedStore) record(o client.PutOptions) client.PutOptions {
 
 func (s *observedStore) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
 	o client.PutOptions) (client.Object, error) {
+	if f := s.beforeCopy.Swap(nil); f != nil { // a copy that cannot share blocks is an upload
+		(*f)()
+	}
 	return s.Store.PutObject(ctx, ref, body, s.record(o))
 }
 
@@ -152,6 +155,33 @@ func TestCopyNeverMixesTwoVersions(t *testing.T) {
 				t.Errorf("%s, versions %s: tag = %q, want %q", k.name, versions, got, text)
 			} else if h.Get("X-Amz-Checksum-Crc32") != crc32Of(text) {
 				t.Errorf("%s, versions %s: X-Amz-Checksum-Crc32 = %q, want %q", k.name, versions, h.Get("X-Amz-Checksum-Crc32"), crc32Of(text))
+			}
+		}
+	}
+}
+
+// In whichever order a copy onto itself and another client's change take effect, the old content is gone afterwards.
+func TestCopyOntoItselfKeepsAConcurrentChange(t *testing.T) {
+	encryptions := map[string][]string{"plain": nil, "encrypted": {sseName, "AES256"}}
+	replace := []string{"X-Amz-Metadata-Directive", "REPLACE"}
+	for _, versions := range []string{"false", "true"} {
+		store, bucket := serveObserved(t, "X-Amz-Bucket-Object-Lock-Enabled", versions)
+		object := bucket + "/key"
+		for from, ofSource := range encryptions {
+			for to, ofCopy := range encryptions {
+				t.Run(fmt.Sprintf("%s to %s, versions %s", from, to, versions), func(t *testing.T) {
+					expect(t, "PUT", object, "old", 200, "", ofSource...)
+					store.beforeCopy.Store(new(func() { expect(t, "PUT", object, "new", 200, "", ofSource...) }))
+					expect(t, "PUT", object, "", 200, "", copyFrom("key", replace, ofCopy)...)
+					if _, got := expect(t, "GET", object, "", 200, ""); got != "new" {
+						t.Errorf("content = %q, want that of the concurrent upload", got)
+					}
+
+					expect(t, "PUT", object, "old", 200, "", ofSource...)
+					store.beforeCopy.Store(new(func() { expect(t, "DELETE", object, "", 204, "") }))
+					expect(t, "PUT", object, "", 404, "NoSuchKey", copyFrom("key", replace, ofCopy)...)
+					expect(t, "GET", object, "", 404, "NoSuchKey")
+				})
 			}
 		}
 	}

@@ -194,6 +194,12 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, sourceRe
 		return client.Object{}, err
 	}
 
+	// A copy onto itself may replace only the version that it has read. Otherwise it could put the old content on top
+	// of another client's upload or deletion.
+	if sourceRef == r.KeyRef() {
+		options.Condition.IfGeneration = source.Generation
+	}
+
 	// Pass the authorized tags explicitly. Otherwise om would copy whatever tags the source has by then.
 	if !options.ReplaceTags {
 		options.ReplaceTags = true
@@ -228,8 +234,8 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, sourceRe
 // copyBySharing asks om to create a copy that shares the blocks of source, the version that was found under sourceRef.
 func (s *Service) copyBySharing(r *request.Request, sourceRef client.KeyRef, source *client.Object,
 	customerKey *encryption.CustomerKey, spec encryption.Spec, options client.CopyOptions) (client.Object, error) {
-	// om looks up sourceRef again, and must fail if the source has been overwritten meanwhile. Otherwise a copy onto
-	// itself could bring old content back. Imported versions can share a generation, so compare ETag and date too.
+	// om looks up sourceRef again, and must find the very version that was authorized. Imported versions can share a
+	// generation, so compare ETag and date too.
 	options.SourceCondition.IfGeneration = source.Generation
 	options.SourceCondition.IfMatch = []string{source.ETag} // copyVersion has checked the client's own If-Match
 	options.SourceCondition.IfModified = source.Modified
