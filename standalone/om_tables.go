@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/glob"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
@@ -312,10 +313,10 @@ func (p *journalOM) listTablesFolders(disk *disks.Disk) (dirs []string) {
 	}
 
 	// The name of such a folder ends in eight random characters. A folder without the lock file is not om's.
-	pattern := filepath.Join(disk.Path, disks.TablesPrefix+"????????", "in_use.lock")
+	pattern := filepath.Join(disks.TablesPrefix+"????????", "in_use.lock")
 	var lockFiles []string
 	findLocks := func() (err error) {
-		lockFiles, err = filepath.Glob(pattern)
+		lockFiles, err = glob.In(disk.Path, pattern)
 		return err
 	}
 	if err := p.set.Do(context.Background(), disk, findLocks); err != nil {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/glob"
 )
 
 // Store is a running store.
@@ -102,7 +103,7 @@ func announce(dir string, text []byte) (withdraw func() error, err error) {
 func Find(dirs []string) []Store {
 	var found []Store
 	for _, dir := range dirs {
-		names, _ := filepath.Glob(filepath.Join(dir, ".running-*.json")) // fails only for an invalid pattern
+		names, _ := glob.In(dir, ".running-*.json") // fails only for an invalid pattern
 		for _, name := range names {
 			if s, ok := read(name); ok {
 				found = append(found, s)

@@ -44,6 +44,20 @@ func TestAnnounce(t *testing.T) {
 	}
 }
 
+func TestFindInAFolderWithBrackets(t *testing.T) {
+	dirs := []string{filepath.Join(t.TempDir(), "disk[1]")}
+	withdraw, err := Announce(dirs, Store{OM: "127.0.0.1:1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := Find(dirs); len(got) != 1 {
+		t.Errorf("found %+v, want the announced store", got)
+	}
+	if err := withdraw(); err != nil {
+		t.Error(err)
+	}
+}
+
 // The files of killed processes are removed, and those that other users could have written are ignored.
 func TestFindIgnores(t *testing.T) {
 	dir := t.TempDir()

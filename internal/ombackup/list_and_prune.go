@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/glob"
 	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
@@ -70,7 +71,7 @@ func Prune(dir string, keep int) error {
 	if err != nil {
 		return err
 	}
-	tempFiles, err := filepath.Glob(filepath.Join(dir, "incoming-*.tmp"))
+	tempFiles, err := glob.In(dir, "incoming-*.tmp")
 	if err != nil {
 		return err
 	}

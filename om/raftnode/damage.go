@@ -16,6 +16,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/glob"
 	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
@@ -155,7 +156,7 @@ func QuarantineState(dir string, why error, now time.Time) (_ string, err error)
 
 // DamagedDirs returns the directories that QuarantineState has created in dir.
 func DamagedDirs(dir string) ([]string, error) {
-	return filepath.Glob(filepath.Join(dir, damagedPrefix+"*"))
+	return glob.In(dir, damagedPrefix+"*")
 }
 
 // DescribeDamaged returns the directories that QuarantineState has created in dir, each with the reason if it is

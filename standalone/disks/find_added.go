@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/glob"
 	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
@@ -66,8 +67,8 @@ func (s *Set) searchAddedDisks(ctx context.Context) []string {
 // searchPatterns returns the glob patterns that checkNoAddedDiskSurvives searches: paths that resemble the store's
 // folders (/mnt/*/data for /mnt/a/data and /mnt/b/data), all mount points, and the folders directly below mount points.
 func (s *Set) searchPatterns() []string {
-	pattern := strings.Split(s.opts.Paths[0], "/")
-	lastPath := strings.Split(s.opts.Paths[len(s.opts.Paths)-1], "/")
+	pattern := strings.Split(glob.Escape(s.opts.Paths[0]), "/")
+	lastPath := strings.Split(glob.Escape(s.opts.Paths[len(s.opts.Paths)-1]), "/")
 	for i := range pattern {
 		if i >= len(lastPath) || pattern[i] != lastPath[i] {
 			pattern[i] = "*"
@@ -76,7 +77,7 @@ func (s *Set) searchPatterns() []string {
 	patterns := []string{strings.Join(pattern, "/")}
 	mounted, _ := os.ReadFile(mountsFile) // only Linux has it
 	for _, point := range mountPoints(string(mounted)) {
-		patterns = append(patterns, point, filepath.Join(point, "*"))
+		patterns = append(patterns, glob.Escape(point), filepath.Join(glob.Escape(point), "*"))
 	}
 	return patterns
 }
