@@ -77,8 +77,9 @@ func accepts(address string) bool {
 
 // isRead reports whether the code of the servers names a key. The main packages count only for the separate programs.
 func isRead(key string, separate bool) bool {
-	grep := exec.Command("git", "-C", "../..", "grep", "-qE", `"`+key+`\.?"`, "--", "om/*.go", "datanode/*.go", "s3g/*.go",
-		"internal/*.go", ":!*_test.go", "standalone/*.go", ":!internal/conf/settings.go", ":!standalone/settings.go")
+	grep := exec.Command("git", "-C", "../..", "grep", "-qE", `"`+key+`\.?"`, "--",
+		"om/*.go", "datanode/*.go", "s3g/*.go", "backup/*.go", "internal/*.go", "standalone/*.go",
+		":!*_test.go", ":!internal/conf/settings.go", ":!standalone/settings.go")
 	if separate {
 		grep.Args = append(grep.Args, "cmd/*/main.go")
 	}
@@ -120,7 +121,8 @@ func startWithSettings(t *testing.T, dir string, commands []string) (output stri
 		p := harness.ProcessFor(t, filepath.Join(harness.Programs(t), args[0]), args[1:]...)
 		p.Home = dir
 		check(t, p.Start())
-		started := regexp.MustCompile(`(?m)^{"level":"info".*"message":"started"`)
+		// With several disks, om logs its own start first, with the further field "server".
+		started := regexp.MustCompile(`(?m)^{"level":"info","program":"\w+","time":"[^"]+","message":"started"`)
 		testenv.Eventually(t, command+" has started", func() bool { return started.MatchString(p.Log()) })
 		output += p.Log()
 	}
