@@ -206,7 +206,7 @@ func (s *season) leave() {
 		return
 	case s.layout.machines > 1:
 		s.cutPower("node2")
-		s.excuse(away, "under-replicated", "no-spare-disk", "oms-down", "low-space", "tasks-late")
+		s.excuse(away, "machines-down", "under-replicated", "no-spare-disk", "oms-down", "low-space", "tasks-late")
 	case s.layout.machines == 1:
 		s.unmounted = filepath.Join(s.cluster.root, filepath.Dir(victim))
 		s.cutPower("node1")
@@ -245,8 +245,8 @@ func (s *season) endShift(length time.Duration) {
 	s.watch()
 }
 
-// passMinute lets the backup make its next round. On a machine, a skip would end the backup's lease, and only the second
-// round of a lease continues a chain, checks the repository and prunes it.
+// passMinute lets the backup make its next round. On a machine, a skip would end the backup's lease, and only the
+// second round of a lease continues a chain, checks the repository and prunes it.
 func (s *season) passMinute() {
 	if s.layout.machines > 0 {
 		time.Sleep(time.Minute + 5*time.Second)
