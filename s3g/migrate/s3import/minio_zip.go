@@ -14,8 +14,25 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
-// exported are files that MinIO has exported, by name: BUCKET/FILE.
-type exported map[string][]byte
+// exported holds the documents of the bucket settings that MinIO has exported.
+type exported map[settingOfBucket][]byte
+
+type settingOfBucket struct{ bucket, setting string }
+
+// indexExport sorts the files of an export, which are named like "photos/lifecycle.xml", by bucket and setting.
+func indexExport(files map[string][]byte) exported {
+	documents := exported{}
+	for path, doc := range files {
+		bucket, file, _ := strings.Cut(path, "/")
+		documents[settingOfBucket{bucket, SettingOf(file)}] = doc
+	}
+	return documents
+}
+
+// hasAWSPolicy reports whether the export marks the policy of a bucket as one in AWS's language.
+func (e exported) hasAWSPolicy(bucket string) bool {
+	return e[settingOfBucket{bucket, SettingOf(awsPolicyFile)}] != nil
+}
 
 // SettingOf returns the bucket setting that a file in a MinIO export holds, such as "lifecycle" for
 // lifecycle.xml. It returns "" if the file holds no setting.
@@ -33,13 +50,11 @@ func SettingOf(file string) string {
 
 // setting returns the document of the named bucket setting, such as "lifecycle", or nil if the export has none.
 func (e exported) setting(_ context.Context, bucket, name string) ([]byte, error) {
-	for path, doc := range e {
-		folder, file, _ := strings.Cut(path, "/") // such as "photos/lifecycle.xml"
-		if folder == bucket && SettingOf(file) == name {
-			return normalizeSetting(name, doc)
-		}
+	doc, ok := e[settingOfBucket{bucket, name}]
+	if !ok {
+		return nil, nil
 	}
-	return nil, nil
+	return normalizeSetting(name, doc)
 }
 
 // RunFromExport imports a zip file that MinIO has exported: either users, groups, policies and access keys, or the
@@ -63,7 +78,7 @@ func RunFromUnzipped(ctx context.Context, zipped []byte, files map[string][]byte
 		return err
 	}
 	defer im.to.Close()
-	im.settings = exported(files)
+	im.settings = indexExport(files)
 	// The export stands in for a MinIO server. This flag makes the import copy quotas and apply MinIO's access rules.
 	im.sourceHasAdminAPI = true
 	if err := im.checkReachable(ctx); err != nil {

@@ -189,7 +189,7 @@ func (b *bucketImport) usableSetting(ctx context.Context, name string) (doc []by
 // AWS does.
 func (b *bucketImport) policyFollowsMinIORules() bool {
 	// A zip file that Mini Ozone has exported has a marker file beside each policy that follows AWS's rules.
-	if files, isExport := b.settings.(exported); isExport && files[b.name+"/"+awsPolicyFile] != nil {
+	if files, isExport := b.settings.(exported); isExport && files.hasAWSPolicy(b.name) {
 		return false
 	}
 	return b.sourceIsMinIO
