@@ -76,7 +76,7 @@ func ignoresLookupError(function ast.Node) bool {
 		ignores := false
 		switch n := node.(type) {
 		case *ast.CallExpr:
-			ignores = isCallOf(n, "filepath.Glob", "fs.Glob") // they skip unreadable folders
+			ignores = isCallOf(n, "filepath.Glob", "fs.Glob", "glob.In") // they skip unreadable folders
 		case *ast.BinaryExpr:
 			ignores = isCallOf(n.X, lookups...)
 		case *ast.AssignStmt:
