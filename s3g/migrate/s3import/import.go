@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -250,7 +251,14 @@ func (b *bucketImport) prepareUnlessFork(ctx context.Context) (ready bool, _ err
 // handleBucketFailure reports that the bucket could not be compared because of cause. It returns an error only if the
 // whole import must stop.
 func (b *bucketImport) handleBucketFailure(ctx context.Context, cause error) error {
-	return b.reportOrStop(ctx, b.difference(Unchecked), cause)
+	entry := b.difference(Unchecked)
+	// No request is sent for an invalid name. reportOrStop would take the lack of a response for an outage, and probe
+	// the stores again for each such bucket.
+	if invalid := s3utils.CheckValidBucketName(b.name); invalid != nil {
+		entry.Reason = s3client.Describe(cause)
+		return b.fixOrReport(ctx, entry, nil /* no fix */)
+	}
+	return b.reportOrStop(ctx, entry, cause)
 }
 
 // checkReachable returns an error if one of the stores does not answer, or refuses the credentials.
