@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -54,15 +55,29 @@ func TestEveryOperationHasAnAttack(t *testing.T) {
 }
 
 // TestFlood sends each attack from many clients that do not read the bodies of their responses.
+//
+// Each API gets a store of its own, because all attacks together would exceed the administrator's daily limit for
+// changes of settings.
 func TestFlood(t *testing.T) {
 	testenv.Slow(t)
-	store := startStore(t, "", map[string]string{"mini.om.notification.targets": "log=file:" + t.TempDir() + "/events"})
 	all := attacks()
+	namesByAPI := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		t.Run(name, func(t *testing.T) {
-			s := store.forTest(t)
-			s.flood(all[name](s))
-		})
+		api, _, hasPrefix := strings.Cut(name, ":")
+		if !hasPrefix {
+			api = "s3"
+		}
+		namesByAPI[api] = append(namesByAPI[api], name)
+	}
+	for _, api := range slices.Sorted(maps.Keys(namesByAPI)) {
+		settings := map[string]string{"mini.om.notification.targets": "log=file:" + t.TempDir() + "/events"}
+		store := startStore(t, "", settings)
+		for _, name := range namesByAPI[api] {
+			t.Run(name, func(t *testing.T) {
+				s := store.forTest(t)
+				s.flood(all[name](s))
+			})
+		}
 	}
 }
 

@@ -70,7 +70,7 @@ func (c call) open(ctx context.Context, client *s3raw.Client) (*http.Response, e
 	return client.Open(ctx, c.method, c.path, strings.NewReader(c.body), int64(len(c.body)), c.headers...)
 }
 
-// server is one process for all attacks, as one test sees it.
+// server is one process for many attacks, as one test sees it.
 type server struct {
 	*harness.Store
 	t       *testing.T
