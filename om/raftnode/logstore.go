@@ -33,11 +33,12 @@ var ErrCorruptLog = errors.New("raft log record is corrupt")
 // not verify records when it reads them, so every record carries a CRC32C at the end of its
 // Extensions. It covers index, term, type, data and the other extensions.
 type logStore struct {
-	wal    raft.LogStore // raft-wal, or a journalLog
-	writer recordWriter  // the wal, or a faulty disk in tests
-	votes  *votes
-	files  []io.Closer
-	purged uint64 // if the log was empty when it was opened: the last index that it had, 0 if none
+	wal      raft.LogStore // raft-wal, or a journalLog
+	writer   recordWriter  // the wal, or a faulty disk in tests
+	segments *segmentFiles // nil with a journalLog
+	votes    *votes
+	files    []io.Closer
+	purged   uint64 // if the log was empty when it was opened: the last index that it had, 0 if none
 
 	log             zerolog.Logger
 	checkpointIndex atomic.Uint64 // index of the checkpoint; the durable table holds everything before it
@@ -77,6 +78,7 @@ func openLogStore(dir string, segmentSize int, fatal func(error)) (*logStore, er
 
 	toClose := []io.Closer{raftLog, meta} // closing only the log would leave meta open and locked
 	store := newLogStore(raftLog, voteStore, fatal, toClose...)
+	store.segments = files
 	files.log = &store.log // share the store's logger, which the caller sets later
 
 	// If all entries were deleted, remember where the log ended, so that they are not mistaken for lost entries.

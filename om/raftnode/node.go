@@ -206,19 +206,25 @@ func (n *Node) closeStores() error {
 // not logged; its Detail is the leader's rpc address. After Unavailable, Timeout or Canceled
 // the outcome is unknown, and a retry with the same client id and sequence is safe. Propose
 // does not change or keep req.
-func (n *Node) Propose(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+func (n *Node) Propose(ctx context.Context, req *ompb.Request) (_ *ompb.Response, err error) {
 	ctx, span := tracing.Start(ctx, "raft commit")
-	_, err := n.awaitTerm(ctx)
-	var resp *ompb.Response
-	if err == nil {
-		n.rehearse(req) // loads the rows of a large request into memory, so that applying it is quick
-		resp, err = n.proposer.propose(ctx, req)
-		if errors.Is(err, ozerr.NotLeader) {
-			resp = nil
-			err = n.notLeader() // adds the address of the leader
-		}
+	defer func() { span.End(err) }()
+	if _, err := n.awaitTerm(ctx); err != nil {
+		return nil, err
 	}
-	span.End(err)
+	if err := n.checkLogPresent(); err != nil {
+		return nil, err
+	}
+
+	n.rehearse(req) // loads the rows of a large request into memory, so that applying it is quick
+	resp, err := n.proposer.propose(ctx, req)
+	if errors.Is(err, ozerr.NotLeader) {
+		return nil, n.notLeader() // adds the address of the leader
+	}
+	// This very request may have been the first to find the log missing.
+	if err := n.checkLogPresent(); err != nil {
+		return nil, err
+	}
 	return resp, err
 }
 

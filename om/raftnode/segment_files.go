@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
@@ -27,6 +28,9 @@ type segmentFiles struct {
 	types.VFS
 	metaDBID fileid.ID // of raft-wal's list of segments, by which the log's own directory is recognized
 	log      *zerolog.Logger
+
+	isOnlyCopy bool        // see Node.hasOnlyCopy
+	wasMissing atomic.Bool // a write has found the log's directory deleted or moved
 }
 
 // checkDirNotReplaced returns an error if dir now holds a different raft log than the one that was opened. That happens
@@ -154,9 +158,7 @@ func (f *segmentFile) Sync() error {
 		return err
 	}
 	if !hasMetaDB {
-		// There is no telling whose directory this is, so do not write to it. The running node can still use its open
-		// files. Reporting the damage is left to the scrub or the next start.
-		return nil
+		return f.files.noteMissingLog(filepath.Dir(f.path)) // restoring one segment would not bring the log back
 	}
 	f.files.log.Warn().Str("file", f.path).Msg("a file of the raft log was deleted or replaced, and is written again")
 	return f.restore()

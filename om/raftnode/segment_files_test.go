@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
@@ -40,6 +41,47 @@ func TestWriteRestoresADeletedOrReplacedSegment(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestOnlyOMAcknowledgesNothingWithoutItsLog(t *testing.T) {
+	cfg := oneConfig(t, testenv.FastTempDir(t))
+	cfg.Fatal = func(err error) { t.Errorf("the om has stopped, want it to stay up for a backup: %v", err) }
+	n := openOne(t, cfg)
+	defer closeNode(t, n)
+	dir := filepath.Join(cfg.Dir, "log")
+	if err := os.Rename(dir, dir+".away"); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"first", "second"} {
+		if _, err := n.Change(t.Context(), createVolume(name)); !errors.Is(err, ozerr.Unavailable) {
+			t.Errorf("the %s change: got %v, want Unavailable", name, err)
+		}
+	}
+
+	if err := os.Rename(dir+".away", dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Change(t.Context(), createVolume("second")); err != nil {
+		t.Errorf("repeating the refused change after the log is back: got %v, want no error", err)
+	}
+}
+
+// A follower's acknowledgement counts towards the majority, so an om with peers must stop.
+func TestWriteToADeletedLogIsFatal(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "log")
+	s, store := testLog(t, dir, smallSegment)
+	store(1, nil)
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	var fatal error
+	s.fatal = func(err error) { fatal = err }
+	if err := s.StoreLog(&raft.Log{Index: 2}); err == nil {
+		t.Error("the write: got no error, want one")
+	}
+	if fatal == nil {
+		t.Error("the om goes on, want it to stop")
 	}
 }
 

@@ -161,6 +161,7 @@ func (n *Node) openLogAndTable() (err error) {
 		return err
 	}
 	n.logs.log = n.log
+	n.logs.segments.isOnlyCopy = n.hasOnlyCopy()
 	if n.cfg.wrapLog != nil { // tests simulate a faulty disk
 		n.logs.writer = n.cfg.wrapLog(n.logs.writer)
 	}
