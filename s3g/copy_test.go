@@ -187,6 +187,36 @@ func TestCopyOntoItselfKeepsAConcurrentChange(t *testing.T) {
 	}
 }
 
+// Unless versioning is enabled, a copy of the version "null" replaces that same version.
+func TestCopyOfTheNullVersionKeepsAConcurrentUpload(t *testing.T) {
+	store, bucket := serveObserved(t)
+	object := bucket + "/key"
+	setVersioning := func(status string) {
+		document := "<VersioningConfiguration><Status>" + status + "</Status></VersioningConfiguration>"
+		expect(t, "PUT", bucket+"?versioning", document, 200, "")
+	}
+	copyAndRead := func() string {
+		expect(t, "PUT", object, "", 200, "", copyFrom("key?versionId=null", []string{sseName, "AES256"})...)
+		_, content := expect(t, "GET", object, "", 200, "")
+		return content
+	}
+	for _, versioning := range []string{"off", "suspended"} {
+		expect(t, "PUT", object, "old", 200, "")
+		store.beforeCopy.Store(new(func() { expect(t, "PUT", object, "new", 200, "") }))
+		if got := copyAndRead(); got != "new" {
+			t.Errorf("versioning %s: content = %q, want that of the concurrent upload", versioning, got)
+		}
+		setVersioning("Suspended")
+	}
+
+	setVersioning("Enabled")
+	expect(t, "PUT", object, "a later version", 200, "")
+	setVersioning("Suspended")
+	if got := copyAndRead(); got != "new" {
+		t.Errorf("restoring the noncurrent null version: content = %q, want %q", got, "new")
+	}
+}
+
 // Versions that one raft entry imports have the same generation, so that only their ids tell them apart.
 func TestCopyOfAnImportedVersionHasItsDataKey(t *testing.T) {
 	store, bucket := serveObserved(t, "X-Amz-Bucket-Object-Lock-Enabled", "true")

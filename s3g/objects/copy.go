@@ -196,7 +196,11 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, sourceRe
 
 	// A copy onto itself may replace only the version that it has read. Otherwise it could put the old content on top
 	// of another client's upload or deletion.
-	if sourceRef == r.KeyRef() {
+	isOntoItself, err := s.isCopyOntoItself(r, sourceRef, source)
+	if err != nil {
+		return client.Object{}, err
+	}
+	if isOntoItself {
 		options.Condition.IfGeneration = source.Generation
 	}
 
@@ -229,6 +233,29 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, sourceRe
 		return s.copyBytes(r, source, customerKey, spec, options)
 	}
 	return s.copyBySharing(r, sourceRef, source, customerKey, spec, options)
+}
+
+// isCopyOntoItself reports whether a copy updates the current version of its source, rather than creating another
+// object or restoring a chosen version.
+func (s *Service) isCopyOntoItself(r *request.Request, sourceRef client.KeyRef, source *client.Object) (bool, error) {
+	destination := r.KeyRef()
+	if sourceRef == destination {
+		return true, nil
+	}
+
+	// Unless versioning is enabled, every write replaces the version "null". That id is then just another name for the
+	// object, except if a later version has come on top while versioning was enabled.
+	nullVersion := destination
+	nullVersion.VersionID = request.VersionName("")
+	if sourceRef != nullVersion || source.Bucket.Versioning == "Enabled" {
+		return false, nil
+	}
+	current, err := s.Store.GetObject(r.Context(), destination, anyOwner)
+	if err != nil && !errors.Is(err, ozerr.KeyNotFound) { // a delete marker comes together with KeyNotFound
+		return false, err
+	}
+	hasLaterVersion := current.VersionID != ""
+	return !hasLaterVersion, nil
 }
 
 // copyBySharing asks om to create a copy that shares the blocks of source, the version that was found under sourceRef.
