@@ -79,6 +79,7 @@ func (s *Server) gatherFacts(ctx context.Context,
 	s.describeSetup(facts)
 	s.describeActivity(leader, facts)
 	facts.LeaderDiskFull = s.space.isLow()
+	facts.MissingLog = s.node.MissingLog()
 	if facts.Backup, err = s.pollBackupState(ctx, leader, &ompb.GetBackupState{}); err != nil {
 		return nil, 0, err
 	}

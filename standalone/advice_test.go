@@ -249,6 +249,26 @@ func TestAdviceForADamagedJournal(t *testing.T) {
 	m.restart(func() { m.must(os.RemoveAll(tables)) })
 }
 
+func TestAdviceForAMissingLog(t *testing.T) {
+	t.Parallel()
+	m := newMachineWithOneFolder(t, Options{})
+	createVolume := func(name string) bool {
+		resp, err := m.om.Submit(t.Context(), ompb.New(&ompb.CreateVolume{Volume: name}))
+		return err == nil && resp.Error == nil
+	}
+	dir := filepath.Join(m.o.DataDir, "om", "log")
+	m.must(os.Rename(dir, dir+".away"))
+	if createVolume("first") {
+		t.Error("a change without the log has succeeded, want a refusal")
+	}
+	m.follow(advice.Quotes{"metadata-log-missing": "Move the folder back"}, func() {
+		m.must(os.Rename(dir+".away", dir))
+	})
+	if !createVolume("second") {
+		t.Error("a change has failed although the log is back")
+	}
+}
+
 // The test is not parallel, because the store sets the memory limit of the process.
 func TestAdviceForTooLittleMemory(t *testing.T) {
 	m := newMachineWithOneFolder(t, Options{OwnsProcess: true, Conf: set(t, map[string]string{"mini.memory": "150MB"})})

@@ -7,6 +7,7 @@ const (
 	StatusUnknown            Kind = "status-unknown"
 	MetadataNotFollowed      Kind = "metadata-not-followed"
 	JournalDamaged           Kind = "journal-damaged"
+	MetadataLogMissing       Kind = "metadata-log-missing"
 	BackupUnreadable         Kind = "backup-unreadable"
 	ObjectsUnreadable        Kind = "objects-unreadable"
 	HistoryUnreadable        Kind = "history-unreadable"
@@ -40,6 +41,13 @@ var dataEntries = [...]Entry{{
 		"metadata database.",
 	Advice: "Wait, and do not stop the server: it may not start again. If this lasts, the log of the server " +
 		"says why.",
+}, {
+	Kind:     MetadataLogMissing,
+	Severity: Error,
+	Title:    "The log of the metadata server was deleted or moved",
+	Meaning:  "Changes are refused, because the next start would not find them.",
+	Advice: "Do not stop the server yet. Move the folder back, replacing any new folder of that name. If the " +
+		`folder is lost, first run "ozone admin om backup FOLDER", then stop the server and restore that backup.`,
 }, {
 	Kind:     BackupUnreadable,
 	Severity: Error,

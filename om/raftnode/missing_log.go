@@ -11,8 +11,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-const missingLogAdvice = "the metadata server's log was deleted or moved, so it refuses changes: move the folder " +
-	"back, or run `ozone admin om backup` before you stop the server, and restore that backup"
+const missingLogAdvice = "the metadata server's log was deleted or moved, so it refuses changes: do not stop " +
+	"the server before you have read the advice of `ozone admin status`"
 
 // noteMissingLog is called after a write if dir no longer has the log. It returns the error for that write.
 func (s *segmentFiles) noteMissingLog(dir string) error {
@@ -26,15 +26,25 @@ func (s *segmentFiles) noteMissingLog(dir string) error {
 	return nil
 }
 
-// checkLogPresent returns Unavailable if a write has found the log missing, and the log is still not back.
-func (n *Node) checkLogPresent() error {
+// MissingLog returns the directory of the raft log if a write has found the log missing, and the log is still not
+// back. Otherwise it returns "".
+func (n *Node) MissingLog() string {
 	segments := n.logs.segments
 	if segments == nil || !segments.wasMissing.Load() {
-		return nil
+		return ""
 	}
-	hasMetaDB, err := segments.checkDirNotReplaced(filepath.Join(n.cfg.Dir, "log"))
+	dir := filepath.Join(n.cfg.Dir, "log")
+	hasMetaDB, err := segments.checkDirNotReplaced(dir)
 	if isBack := hasMetaDB && err == nil; isBack {
-		return nil
+		return ""
 	}
-	return ozerr.New(ozerr.Unavailable, missingLogAdvice)
+	return dir
+}
+
+// checkLogPresent returns Unavailable while the log is missing.
+func (n *Node) checkLogPresent() error {
+	if n.MissingLog() != "" {
+		return ozerr.New(ozerr.Unavailable, missingLogAdvice)
+	}
+	return nil
 }

@@ -196,6 +196,13 @@ func replacedMetadata(f *Facts) *ompb.Problem {
 	return problems.MetadataReplaced.Of(leftovers...)
 }
 
+func missingLog(f *Facts) *ompb.Problem {
+	if f.MissingLog == "" {
+		return nil
+	}
+	return problems.MetadataLogMissing.Of(f.MissingLog)
+}
+
 // recoveryNotice is how long the status mentions a recovery.
 const recoveryNotice = 24 * time.Hour
 

@@ -46,6 +46,7 @@ type Facts struct {
 	Space              Space
 	Objects            uint64
 	LeaderDiskFull     bool   // the leader's disk is full, so it refuses to store more
+	MissingLog         string // the folder of the leader's raft log, if it was deleted or moved
 	LeaderClockProblem string // what is wrong with the leader's clock
 	// the leader has started long after the last change, and no other clock confirms the date
 	DateUnconfirmed    bool
@@ -145,7 +146,7 @@ func (f *Facts) findProblems() []*ompb.Problem {
 		underReplicated, unconfirmedCopies, silentDatanodes, containersAwaitingSpace, badlySpreadContainers,
 		unlessMultiDisk(unreachableOMs), unlessMultiDisk(laggingOMs), foreignOMs, forgottenOMs,
 		foreignDatanodes, unadoptedDatanodes,
-		omDisk, undoWindow, heldHistory, unlessMultiDisk(metadataCopies), unconfirmedDate, clocks, space,
+		missingLog, omDisk, undoWindow, heldHistory, unlessMultiDisk(metadataCopies), unconfirmedDate, clocks, space,
 		slowDisks, lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, differingRoots, openMode,
 		unpatchedBuild,
 	}
