@@ -47,7 +47,9 @@ var dataEntries = [...]Entry{{
 	Title:    "The log of the metadata server was deleted or moved",
 	Meaning:  "Changes are refused, because the next start would not find them.",
 	Advice: "Do not stop the server yet. Move the folder back, replacing any new folder of that name. If the " +
-		`folder is lost, first run "ozone admin om backup FOLDER", then stop the server and restore that backup.`,
+		`folder is lost, first run "ozone admin om backup FOLDER". Then stop the server, move the metadata ` +
+		`server's folder aside, restore the backup with "ozone admin om restore", and copy back any files *.key. ` +
+		"A store with one folder keeps a spare of secret.key as secret.key.copy.",
 }, {
 	Kind:     BackupUnreadable,
 	Severity: Error,
