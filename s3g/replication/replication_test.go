@@ -273,6 +273,7 @@ type frozenGateway struct {
 	freeze        sync.Once
 	frozen, thaw  chan struct{}
 	expired, sent atomic.Bool
+	lateProbes    atomic.Int32
 	ended         chan struct{}
 }
 
@@ -303,8 +304,16 @@ func (g *frozenGateway) ReadObject(ctx context.Context, o client.Object, off, n 
 	return r
 }
 
+// RoundTrip notes requests after the end of the lease. The goroutine that probes the target's bucket is not frozen, so
+// one probe may have been under way when the lease ended.
 func (g *frozenGateway) RoundTrip(r *http.Request) (*http.Response, error) {
-	g.sent.Store(g.sent.Load() || g.expired.Load())
+	if g.expired.Load() {
+		isRead := r.Method == http.MethodHead || r.Method == http.MethodGet
+		isProbe := isRead && strings.Trim(r.URL.Path, "/") == bucket
+		if !isProbe || g.lateProbes.Add(1) > 1 {
+			g.sent.Store(true)
+		}
+	}
 	return http.DefaultTransport.RoundTrip(r)
 }
 
