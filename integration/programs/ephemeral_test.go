@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -16,6 +17,15 @@ import (
 
 // TestEphemeralStops ends a store as a careless fixture does: with its output closed, and a download unread.
 func TestEphemeralStops(t *testing.T) {
+	// A handled signal has its default effect in children, even if the tests run under nohup.
+	_, stop := signal.NotifyContext(t.Context(), syscall.SIGHUP)
+	defer stop()
+	for _, by := range []syscall.Signal{syscall.SIGTERM, syscall.SIGHUP} {
+		t.Run(by.String(), func(t *testing.T) { testEphemeralStops(t, by) })
+	}
+}
+
+func testEphemeralStops(t *testing.T, by syscall.Signal) {
 	dir := t.TempDir()
 	store := exec.CommandContext(t.Context(), filepath.Join(harness.Programs(t), "ozone"),
 		"local", "run", "--ephemeral", "--data-dir", dir, "--s3g-port", "0", "--om-port", "0")
@@ -34,7 +44,7 @@ func TestEphemeralStops(t *testing.T) {
 	defer unread.Body.Close()
 
 	began := time.Now()
-	check(t, store.Process.Signal(syscall.SIGTERM))
+	check(t, store.Process.Signal(by))
 	check(t, store.Wait())
 	took := time.Since(began)
 	t.Logf("stopped after %v", took)

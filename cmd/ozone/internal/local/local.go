@@ -115,6 +115,12 @@ func runLocal(ctx context.Context, s *cli.Session, opts standalone.Options, flag
 			return err
 		}
 		signal.Ignore(syscall.SIGPIPE) // a closed output must not end the process before the folder is removed
+
+		if !signal.Ignored(syscall.SIGHUP) { // nor must a closed terminal; but nohup keeps its meaning
+			var stop context.CancelFunc
+			ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+			defer stop()
+		}
 	}
 
 	dirs, err := cli.ExpandFolders(opts.DataDir) // such as /disk{1...4}
