@@ -10,9 +10,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
-const pythonApplication = `import pytest
+const pythonApplication = `import os, boto3, pytest
+own = boto3.client("s3", endpoint_url=os.environ["AWS_ENDPOINT_URL"])
 def test_upload(s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x")
+    own.head_object(Bucket=bucket, Key="k")
     with pytest.raises(Exception, match="AccessControlListNotSupported"):
         s3.put_object(Bucket=bucket, Key="k", Body=b"x", ACL="public-read")
 `
@@ -38,7 +40,8 @@ func TestFixtures(t *testing.T) {
 	for program, file := range map[string]string{"pytest-3": "test_app.py", "node": "app.mjs"} {
 		cmd := exec.CommandContext(t.Context(), program, file)
 		cmd.Dir = dir
-		cmd.Env = []string{"PATH=" + harness.Programs(t), "HOME=" + dir, "AWS_SESSION_TOKEN=other"}
+		cmd.Env = []string{"PATH=" + harness.Programs(t), "HOME=" + dir,
+			"AWS_SESSION_TOKEN=other", "AWS_SECURITY_TOKEN=other"}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", program, err, out)
 		}

@@ -39,6 +39,7 @@ func printVariables(w io.Writer, endpoint string, c *conf.Config) {
 		"AWS_ACCESS_KEY_ID":     c.String("mini.s3g.root.access.key"),
 		"AWS_SECRET_ACCESS_KEY": c.String("mini.s3g.root.secret.key"),
 		"AWS_SESSION_TOKEN":     "", // replaces the token of a developer who is signed in to AWS
+		"AWS_SECURITY_TOKEN":    "", // its older name, which boto3 prefers
 		"AWS_REGION":            region,
 		"AWS_DEFAULT_REGION":    region,
 	})
