@@ -115,6 +115,8 @@ func TestConsoleIsolation(t *testing.T) {
 	put("pdf", "application/pdf")
 	put("video", "video/mp4")
 	put("video-list", "video/mp4;codecs=a,text/html")
+	put("video-spelled", "Video/WebM ; codecs=vp8")
+	put("playlist", "application/x-mpegURL")
 	put("video-xml", "video/x+xml")
 	put("list", "application/pdf, text/html") // HTML in browsers
 	put("parameter", `application/pdf;a=", text/html"`)
@@ -138,6 +140,8 @@ func TestConsoleIsolation(t *testing.T) {
 		{"GET /bucket/parameter", "", 200, true, nil},
 		{"GET /bucket/video", "", 206, false, []string{"Range", "bytes=0-3"}},
 		{"GET /bucket/video-list", "", 200, true, nil},
+		{"GET /bucket/video-spelled", "", 200, false, nil},
+		{"GET /bucket/playlist", "", 200, false, nil},
 		{"GET /bucket/video-xml", "", 200, true, nil},
 		{"GET /bucket/pdf", "", 200, false, nil},
 		{"GET /bucket/pdf", "", 304, false, []string{"If-None-Match", etag}},

@@ -50,7 +50,10 @@ func sharedMedia(t *testing.T, ctx context.Context) {
 	b.follows("document.querySelector('video').videoWidth > 0")
 
 	const script = "<script>try { sessionStorage.reached = location.href } catch {}</script>"
-	for _, mediaType := range []string{"video/webm", "audio/mpeg", "application/ogg", "video/webm;codecs=vp8,opus", "video/webm,text/html"} {
+	for _, mediaType := range []string{
+		"video/webm", "audio/mpeg", "application/ogg", "video/webm;codecs=vp8,opus", "video/webm,text/html",
+		"application/x-mpegURL", "application/vnd.apple.mpegurl", "Video/WebM ; codecs=vp8",
+	} {
 		b.open(share(mediaType, []byte("<!doctype html>"+script)))
 		b.open(share(mediaType, []byte(`<svg xmlns="http://www.w3.org/2000/svg">`+script+"</svg>")))
 	}

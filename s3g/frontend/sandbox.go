@@ -11,7 +11,8 @@ var sandbox = []string{"sandbox allow-downloads allow-forms allow-modals allow-p
 
 // playerTypes are the types for which browsers open a viewer or player. That does not work in a sandbox, and runs no
 // scripts of the object. With "+xml" or a second type, a browser may see a page. So parameters may have no slash.
-var playerTypes = regexp.MustCompile(`^((?i:application/(pdf|ogg))|(audio|video)/[\w.-]+(;[\w .,;="-]*)?)$`)
+var playerTypes = regexp.MustCompile(
+	`(?i)^(application/(pdf|ogg|x-mpegurl|vnd\.apple\.mpegurl)|(audio|video)/[\w.-]+( *;[\w .,;="-]*)?)$`)
 
 // isolate makes browsers open the response in a sandbox, or in a player.
 func isolate(h http.Header) {
