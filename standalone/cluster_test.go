@@ -156,6 +156,7 @@ func TestBadOptions(t *testing.T) {
 	for name, o := range map[string]Options{
 		"no directory":                 {},
 		"no datanodes":                 {Ephemeral: true, Datanodes: -1},
+		"ephemeral on several disks":   {Ephemeral: true, DataDirs: []string{t.TempDir(), t.TempDir()}},
 		"too many datanodes":           {Ephemeral: true, Datanodes: 21},
 		"more replicas than datanodes": {Ephemeral: true, Datanodes: 2, Conf: set(t, map[string]string{"ozone.replication": "3"})},
 	} {

@@ -93,6 +93,9 @@ func (o Options) completeForDisks(minFolders int) (_ Options, err error) {
 	if count := len(o.DataDirs); count < minFolders || count > disks.MaxDisks {
 		return o, errFolderCount(count)
 	}
+	if o.Ephemeral {
+		return o, ozerr.New(ozerr.InvalidArgument, "an ephemeral store has one folder: name one, or none")
+	}
 
 	o.DataDirs = slices.Clone(o.DataDirs)
 	for i, dir := range o.DataDirs {
