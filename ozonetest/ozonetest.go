@@ -158,6 +158,7 @@ func (c *Cluster) Fork(t testing.TB, bucket string) string {
 		t.Fatalf("ozonetest: %v", err)
 	}
 	o := client.CreateBucketOptions{Volume: source.Volume, Bucket: name, Owner: source.Owner, S3: true}
+	o.Ownership = source.ObjectOwnership
 	_, err = c.cluster.Client().ForkBucket(t.Context(), client.S3Bucket(bucket),
 		client.ForkOptions{CreateBucketOptions: o})
 	if err != nil {

@@ -124,3 +124,14 @@ func TestFixture(t *testing.T) {
 		}
 	}
 }
+
+func TestFixtureRefusesACLsInDefaultBucketsAndForks(t *testing.T) {
+	cluster := ozonetest.Start(t, ozonetest.Fixture(), ozonetest.Set("mini.s3g.default.buckets", "uploads"))
+	client := s3raw.New(cluster.Endpoint())
+	client.Sign = s3raw.SignAs(ozonetest.AccessKey, ozonetest.SecretKey)
+	for _, bucket := range []string{"uploads", cluster.Fork(t, "uploads")} {
+		if err := client.Do(t.Context(), "PUT", "/"+bucket+"/key", nil, "X-Amz-Acl", "public-read").Expect(400); err != nil {
+			t.Errorf("%s: %v", bucket, err)
+		}
+	}
+}

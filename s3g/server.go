@@ -61,7 +61,8 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 		return nil, err
 	}
 	for _, bucket := range cfg.InitialBuckets {
-		if err := bucket.CreateIfMissing(context.Background(), store); err != nil { // the client limits the time
+		err := bucket.CreateIfMissing(context.Background(), store, cfg.ObjectOwnership) // the client limits the time
+		if err != nil {
 			return nil, fmt.Errorf("s3g: %w", err)
 		}
 	}

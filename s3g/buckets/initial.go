@@ -36,7 +36,7 @@ func ParseInitial(list string) ([]Initial, error) {
 }
 
 // CreateIfMissing creates the bucket with its rights for anonymous users. An existing bucket is left alone.
-func (b Initial) CreateIfMissing(ctx context.Context, store storage.Buckets) error {
+func (b Initial) CreateIfMissing(ctx context.Context, store storage.Buckets, objectOwnership string) error {
 	// A store that refuses changes, for example on a full disk, must still start.
 	if _, err := store.GetBucket(ctx, client.S3Bucket(b.Name), anyOwner); err == nil {
 		return nil
@@ -45,6 +45,9 @@ func (b Initial) CreateIfMissing(ctx context.Context, store storage.Buckets) err
 	// The bucket gets the same owner as if the administrator had created it through S3.
 	const owner = identity.Account
 	options := client.CreateBucketOptions{Volume: VolumeFor(owner), Bucket: b.Name, Owner: owner, S3: true}
+	if objectOwnership != authz.ObjectWriter { // which is the same as none
+		options.Ownership = objectOwnership
+	}
 
 	var emptyPolicy []byte
 	const allKeys = ""

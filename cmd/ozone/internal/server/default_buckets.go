@@ -18,6 +18,8 @@ import (
 	s3buckets "github.com/mini-ozone/mini-ozone/s3g/buckets"
 )
 
+const ownershipSetting = "mini.s3g.object.ownership.default"
+
 // newBuckets returns the buckets to create at the start: those that the settings ask for, and one for each empty folder
 // in the data directory dir. dir is "" for a store on several disks. The gateway would create the former too, but only
 // after a folder with the same name had become a private bucket.
@@ -83,7 +85,7 @@ const folderInterval = 250 * time.Millisecond
 
 // watchFolders creates a bucket for each empty folder that appears in the data directory, until stop is called. The
 // folders stay, because whoever made them may have other plans.
-func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func()) {
+func watchFolders(ctx context.Context, c *client.Client, dir, ownership string) (stop func()) {
 	done := map[s3buckets.Initial]bool{}
 	return ticks.Start(folderInterval, func(time.Time) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -93,7 +95,7 @@ func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func(
 			if done[b] {
 				continue
 			}
-			err := b.CreateIfMissing(ctx, c)
+			err := b.CreateIfMissing(ctx, c, ownership)
 			done[b] = err == nil // after a failure, the next tick tries again
 		}
 	})
@@ -103,9 +105,9 @@ func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func(
 //
 // One way to request a bucket is to make an empty folder in dataDir. Such a folder is removed once its bucket exists.
 // dataDir is "" for a store on several disks, which does not offer that way.
-func createAll(ctx context.Context, c *client.Client, dataDir string, buckets []s3buckets.Initial) error {
+func createAll(ctx context.Context, c *client.Client, dataDir, ownership string, buckets []s3buckets.Initial) error {
 	for _, bucket := range buckets {
-		if err := bucket.CreateIfMissing(ctx, c); err != nil {
+		if err := bucket.CreateIfMissing(ctx, c, ownership); err != nil {
 			return err
 		}
 		if dataDir != "" {

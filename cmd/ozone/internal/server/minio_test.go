@@ -277,7 +277,7 @@ func TestNewFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer watchedStore{c, watchFolders(t.Context(), c.Client(), dir)}.Close()
+	defer watchedStore{c, watchFolders(t.Context(), c.Client(), dir, "")}.Close()
 	client, err := minio.New(strings.TrimPrefix(c.Endpoint(), "http://"), &minio.Options{Creds: miniocredentials.NewStaticV4("minioadmin", "minioadmin", "")})
 	if err = errors.Join(err, os.Mkdir(filepath.Join(dir, "uploads"), 0o777)); err != nil {
 		t.Fatal(err)

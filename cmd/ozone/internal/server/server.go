@@ -120,7 +120,7 @@ func run(ctx context.Context, s *cli.Session, o options, args []string) error {
 			}
 			// With a single data folder, users can create a bucket by making a subfolder, as with MinIO. The folders of
 			// a larger store are not watched, because one of its disks may hang.
-			stopWatching := watchFolders(ctx, cluster.Client(), cluster.DataDir())
+			stopWatching := watchFolders(ctx, cluster.Client(), cluster.DataDir(), c.String(ownershipSetting))
 			return watchedStore{Cluster: cluster, stopWatching: stopWatching}, nil
 		})
 }
@@ -164,7 +164,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 			return errors.New("a restored store does not start with the default credentials, which would open it to " +
 				"everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
 		}
-		return createAll(ctx, store, dir, buckets)
+		return createAll(ctx, store, dir, c.String(ownershipSetting), buckets)
 	}
 	cluster, err := startStore(ctx, o.Options, s.Err)
 	if err != nil {
