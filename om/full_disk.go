@@ -170,7 +170,9 @@ func (s *Server) diskTrouble() string {
 
 // watchSpace runs the periodic chores that concern disk space, on leaders and followers alike, until om closes.
 func (s *Server) watchSpace() {
+	defer s.history.LogEvictions(true /* is stopping */)
 	for range ticks.Every(s.ctx, spaceTick) {
+		s.history.LogEvictions(false)
 		s.recordUsedSpace()
 		s.handOverIfDiskFull()
 		// Only the leader uses these samples. But when its disk fills up, a follower takes over and needs them at once.

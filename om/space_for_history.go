@@ -1,6 +1,8 @@
 package om
 
 import (
+	"time"
+
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/history"
 	"github.com/mini-ozone/mini-ozone/om/status"
@@ -33,28 +35,31 @@ func (s *Server) freeSpace() (result history.Space) {
 	// When a datanode deletes a block, the bytes move from AwaitingDeletion to Free. Read the two figures in that
 	// order, or a block that is deleted in between would be in neither.
 	result.AwaitingDeletion = leader.blocks.BytesAwaitingDeletion()
-	nodes, allHaveReported := s.datanodesInService(leader)
+	nodes, anyIsAbsent, allHaveReported := s.datanodesInService(leader)
 	if !allHaveReported {
 		return result // partial figures would mislead, because the datanodes that have reported may be the full ones
 	}
 	s.addDatanodeSpace(&result, leader, nodes)
+	result.BeforeAbsence = s.absences.Note(time.Now(), result.History, anyIsAbsent)
+	result.WriterWaits = leader.blocks.WriterHasWaited()
 	return result
 }
 
-// datanodesInService returns the state of the datanodes that are in service and not dead. It returns nil and false if
-// one of them has not sent a heartbeat yet.
-func (s *Server) datanodesInService(leader *leaderState) (nodes []fleet.Status, allHaveReported bool) {
+// datanodesInService returns the state of the datanodes that are in service and not dead, unless one of them has not
+// sent a heartbeat yet. anyIsAbsent says that their figures lack a disk which has not been removed for good.
+func (s *Server) datanodesInService(leader *leaderState) (nodes []fleet.Status, anyIsAbsent, allHaveReported bool) {
 	for _, info := range leader.nodes.All() {
 		node := s.view.Status(info.Node.Id)
+		anyIsAbsent = anyIsAbsent || node.LacksDisk(info.State())
 		if node.Health == fleet.Dead || info.State() != ompb.InService {
 			continue
 		}
 		if node.Seen.IsZero() {
-			return nil, false
+			return nil, false, false
 		}
 		nodes = append(nodes, node)
 	}
-	return nodes, true
+	return nodes, anyIsAbsent, true
 }
 
 // addDatanodeSpace fills in how much space the nodes have, and who is using it up. All figures are bytes of objects,

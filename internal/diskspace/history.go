@@ -46,9 +46,9 @@ func (h History) KeptFreeOfOriginals() uint64 {
 	return wanted
 }
 
-// MinEvictedFromCache returns how much must have been evicted from a bucket before it counts as a cache or a benchmark.
-// Ransomware that overwrites each object once or twice stays below that.
-func (h History) MinEvictedFromCache() uint64 { return h.Capacity }
+// Turnover returns how much must have been evicted from a bucket before its young originals yield to the speed of
+// writers. Ransomware that overwrites each object once or twice stays below that.
+func (h History) Turnover() uint64 { return h.Capacity }
 
 // Negligible returns how much history is never evicted from the buckets that have the least, because it would free
 // almost nothing. A bucket may also keep this much beyond a smaller quota. capacity is in bytes or in rows.

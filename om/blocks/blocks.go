@@ -33,6 +33,7 @@ type Manager struct {
 	estimator fleet.Estimator
 
 	fullSince atomic.Pointer[time.Time] // since then, no allocation has found space; nil: the last one has
+	lastFull  atomic.Pointer[time.Time] // when an allocation last found no space
 }
 
 // New returns a Manager without containers; Load adds them. ending is closed when om stops.

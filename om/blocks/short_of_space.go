@@ -44,6 +44,12 @@ func (m *Manager) IsFreeing(expected uint64) bool {
 	return expected+m.gc.flow.justDeleted() > considerable
 }
 
+// WriterHasWaited reports whether a writer has found no space within the time that an eviction needs to take effect.
+func (m *Manager) WriterHasWaited() bool {
+	last := m.lastFull.Load()
+	return last != nil && time.Since(*last) < reclaimTime
+}
+
 // AllocateOrWait is Allocate, but waits if the disks are full and space is about to become free. It fails with DiskFull
 // if that is not so, and with Timeout if the context ends first. expected returns the bytes that are about to be freed.
 func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks,
@@ -89,6 +95,7 @@ func (m *Manager) awaitSpace(ctx context.Context, expected func() uint64,
 		if !errors.Is(err, ozerr.DiskFull) {
 			return leases, err
 		}
+		m.lastFull.Store(new(time.Now()))
 		// All writers share one timer, which the first of them to fail starts.
 		m.fullSince.CompareAndSwap(nil, new(time.Now()))
 		since := m.fullSince.Load() // nil if another writer has just found space

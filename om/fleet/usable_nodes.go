@@ -7,6 +7,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // EvenIfFull is the margin with which Usable, AllUsable and Candidates accept every working node, with or without free
@@ -42,6 +43,16 @@ func (v *View) usable(id string, margin uint64) bool {
 func (v *View) works(id string) bool {
 	isAvailable := v.healthOf(id) == Healthy && !v.barred[id]
 	return isAvailable && !AllFailed(v.nodes[id].heartbeat.Disks)
+}
+
+// LacksDisk reports whether a datanode in the given state has a disk that is out of use, but may return.
+func (s Status) LacksDisk(state ompb.NodeState) bool {
+	if state != ompb.InService {
+		return state != ompb.Decommissioned
+	}
+	return s.Health == Dead || slices.ContainsFunc(s.Disks, func(d *dnpb.Disk) bool {
+		return d.Capacity == 0 || AllFailed([]*dnpb.Disk{d})
+	})
 }
 
 // AllFailed reports whether all disks of a datanode have failed or do not respond. Such a datanode still sends

@@ -16,7 +16,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/truetime"
@@ -61,8 +60,8 @@ type Clock interface {
 	Good() bool // while it is false, nothing is deleted because of its date
 }
 
-// Service does the background work. Configure, Shortage, Held, HasExamined, Evictable, OwnBytes and PastBytes are
-// safe for concurrent use.
+// Service does the background work. Configure, Shortage, Held, HasExamined, Evictable, OwnBytes, PastBytes and
+// LogEvictions are safe for concurrent use.
 type Service struct {
 	cfg       Config
 	log       zerolog.Logger
@@ -71,17 +70,16 @@ type Service struct {
 	freeSpace func() Space
 	metrics   *metrics
 
-	skipsPerRound    int                          // of the last round, see bucketsPerSkip
-	intervalsToSkip  int                          // intervals until the next round
-	evictions        map[uint64]*evictionProgress // by bucket
-	shortage         atomic.Pointer[shortage]
-	purgeSuggestions atomic.Pointer[[]string] // see Held
-	cachedPastBytes  atomic.Pointer[uint64]   // see PastBytes
-	examinedUpTo     atomic.Uint64            // see HasExamined
+	skipsPerRound   int                          // of the last round, see bucketsPerSkip
+	intervalsToSkip int                          // intervals until the next round
+	evictions       map[uint64]*evictionProgress // by bucket
+	evictionLog     evictionLog
+	finishedPlan    atomic.Pointer[plan]   // the last one that has left nothing to evict
+	cachedPastBytes atomic.Pointer[uint64] // see PastBytes
+	examinedUpTo    atomic.Uint64          // see HasExamined
 
 	measuring       measurement
 	lastMeasurement atomic.Pointer[map[uint64]measured] // the result of the last complete measurement, see OwnBytes
-	evictable       atomic.Uint64                       // see Evictable
 
 	detectors   map[uint64]*detector     // by bucket
 	massChanges atomic.Pointer[[]string] // see MassChanges
@@ -90,10 +88,12 @@ type Service struct {
 // New returns a Service. freeSpace returns the free space.
 func New(cfg Config, log zerolog.Logger, node Log, clock Clock, freeSpace func() Space,
 	r prometheus.Registerer) *Service {
-	return &Service{
+	s := &Service{
 		cfg: cfg, log: log, node: node, clock: clock, freeSpace: freeSpace, metrics: newMetrics(r, node),
-		evictions: map[uint64]*evictionProgress{},
+		evictions: map[uint64]*evictionProgress{}, evictionLog: evictionLog{unlogged: map[limit]evicted{}},
 	}
+	s.finishedPlan.Store(&plan{})
+	return s
 }
 
 // Batch is the leader's periodic entry point for maintaining the buckets' histories (expiry, eviction, snapshots and
@@ -150,7 +150,8 @@ type bucket struct {
 	originalsBefore         uint64 // the versions that the bucket held just before this raft index are its originals
 	path                    string // such as /s3v/photos
 	quota                   uint64 // in bytes, see state.SpaceQuota; 0 if the history is negligible
-	unprotectedBytes        uint64 // see sortByUnprotectedBytes
+	evictableBytes          uint64 // what eviction could free
+	evictedBytes            uint64 // what eviction has freed
 	isYoungExpiringFork     bool   // it is a fork with an expiry, and younger than a day
 }
 
@@ -193,12 +194,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 
 	var outcome roundOutcome
 	if !round.clockAwaitsPeer { // that lasts only a moment, in which writers wait
-		moreToEvict, err := s.evictIfNeeded(ctx, round)
-		outcome.add(moreToEvict, err)
-		if err == nil && !moreToEvict {
-			// Eviction has freed all that it will, as of this raft index. Only now may a full store refuse uploads.
-			s.examinedUpTo.Store(round.appliedIndex)
-		}
+		outcome.add(s.evict(ctx, round))
 	}
 
 	outcome.add(s.detectMassChanges(ctx, round))
@@ -230,12 +226,13 @@ func (s *Service) beginRound(ctx context.Context) (round roundState, err error) 
 		return roundState{}, err
 	}
 	round.space = s.freeSpace()
+	round.space.isThrowaway = s.cfg.YoungIsThrowaway
 	s.updateBucketStatistics(round.buckets)
 
 	// A quota takes several lookups, and makes no difference to a negligible history, which most buckets have.
 	err = s.node.View(func(tx *table.Txn) error {
 		for i, bkt := range round.buckets {
-			if bkt.Bytes > diskspace.Negligible(round.space.Capacity) {
+			if bkt.Bytes > round.space.bucketBudget(0) {
 				round.buckets[i].quota = state.SpaceQuota(tx, state.BucketOf(tx, bkt.BucketHistory))
 			}
 		}
@@ -357,6 +354,10 @@ func (s *Service) readRoundState(tx *table.Txn) roundState {
 				bkt.originalsBefore = round.lastOldWriteIndex + 1
 			}
 			s.readBucketSettings(tx, &bkt, latestDayAgoNs) // also notes whether the bucket is a fork made since then
+			bkt.evictableBytes = s.evictableBytes(bkt)
+			if progress := s.evictions[bkt.id]; progress != nil {
+				bkt.evictedBytes = progress.freedBytes
+			}
 		}
 		round.buckets = append(round.buckets, bkt)
 	}

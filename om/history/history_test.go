@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -611,5 +612,55 @@ func TestIgnoredMassChangeDoesNotBecomeARoutine(t *testing.T) {
 	r.cfg.IgnoresMassChanges = false
 	if !r.warns() {
 		t.Error("got no warning after the store was secured")
+	}
+}
+
+func TestAbsentDiskEvictsOnlyForAWaitingWriter(t *testing.T) {
+	r := newRig(t)
+	var absences Absences
+	now := time.Now()
+	r.churn("one", 10)
+	r.space.Capacity = 4000
+	absences.Note(now, r.space.History, false)
+	r.space.Capacity = 2000
+	r.space.BeforeAbsence = absences.Note(now, r.space.History, true)
+	arrival := r.node.Applied()
+	r.wantPast("with half the size and nothing free", 10, 0)
+	if r.HasExamined(arrival) {
+		t.Error("a writer would be refused before anything is evicted")
+	}
+	if held := r.Held(); len(held) > 0 {
+		t.Errorf("the status advises to purge %q", held)
+	}
+	r.space.WriterWaits = true
+	r.wantPast("if a writer waits", 8, 0)
+	r.space.WriterWaits = false
+	r.churn("one", 10)
+	r.wantPast("beyond the budget of the whole store", 11, 0)
+	if before := absences.Note(now.Add(absenceLingers), r.space.History, false); before != nil {
+		t.Error("the absence does not end")
+	}
+}
+
+func TestEvictionsAreSummedUpInTheLog(t *testing.T) {
+	r := newRig(t)
+	var log strings.Builder
+	r.log = zerolog.New(&log)
+	r.space.Capacity = 400
+	r.space.Free = 400
+	for range 3 {
+		r.churn("one", 3)
+		r.work()
+		r.LogEvictions(false)
+	}
+	r.LogEvictions(true)
+	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
+	if len(lines) != 2 {
+		t.Fatalf("got %q, want the first eviction, and the sum of the others", lines)
+	}
+	for i, want := range []string{`"objects":1,"size":"100 B"`, `"objects":6,"size":"600 B"`} {
+		if !strings.Contains(lines[i], want) {
+			t.Errorf("got %s, want %s", lines[i], want)
+		}
 	}
 }

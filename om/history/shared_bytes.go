@@ -129,27 +129,15 @@ func (s *Service) OwnBytes(bucket, total uint64) uint64 {
 	return total - min(total, (*shared)[bucket].shared)
 }
 
-// estimateEvictable returns how many bytes could be freed for uploads by evicting past versions. The estimate is based
-// on the last background measurement of the histories, and is 0 until there is one.
-func (s *Service) estimateEvictable(round roundState) (bytes uint64) {
-	if round.space.WaitsForOthers() {
-		return 0 // another program has just filled the disks, and eviction waits for it to give the space back
-	}
+// evictableBytes returns how many bytes the eviction of a bucket's history would free. It is based on the last
+// measurement, and is 0 until there is one.
+func (s *Service) evictableBytes(bkt bucket) uint64 {
 	measurements := s.lastMeasurement.Load()
 	if measurements == nil {
 		return 0
 	}
-
-	storeCapacity := round.space.Own()
-	for _, bkt := range worthEvicting(round.buckets, sizeInBytes, storeCapacity) {
-		last := (*measurements)[bkt.id]
-		// The history may have shrunk since it was measured. To be safe, take all of that off the evictable part.
-		shrunkBy := subOrZero(last.total, bkt.Bytes)
-		bytes += subOrZero(last.evictable, shrunkBy)
-	}
-	return bytes
+	last := (*measurements)[bkt.id]
+	// The history may have shrunk since it was measured. To be safe, take all of that off the evictable part.
+	shrunkBy := subOrZero(last.total, bkt.Bytes)
+	return subOrZero(last.evictable, shrunkBy)
 }
-
-// Evictable returns how many bytes of blocks eviction would free if writers needed them. It is as old as the last
-// measurement, less what the histories have shrunk since.
-func (s *Service) Evictable() uint64 { return s.evictable.Load() }

@@ -6,8 +6,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/history"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -23,6 +26,7 @@ func TestRandomStores(t *testing.T) {
 				s.randomEvent()
 			}
 			s.checkWarningAndFigure()
+			s.checkAbsenceEvictsNothing()
 		})
 	}
 }
@@ -112,6 +116,45 @@ func (s *store) randomEvent() {
 	}
 	s.settle()
 	s.checkUnfinishedWork()
+}
+
+// checkAbsenceEvictsNothing lets a disk or a machine leave and return, with a round of repairs in between. A history
+// must not have to shrink more than before.
+func (s *store) checkAbsenceEvictsNothing() {
+	var absences history.Absences
+	historyBytes := s.random.Uint64N(s.objectBytes() + 1)
+	evicted := func() uint64 {
+		anyIsAbsent := slices.ContainsFunc(s.disks, func(d *disk) bool {
+			status := d.status()
+			if d.dead {
+				status.Health = fleet.Dead
+			}
+			return status.LacksDisk(d.state)
+		})
+		usable := s.usable()
+		space := history.Space{Free: usable.Free}
+		space.Capacity = usable.Capacity
+		space.BeforeAbsence = absences.Note(time.Now(), space.History, anyIsAbsent)
+		return max(space.ExcessBytes(historyBytes), historyBytes-min(historyBytes, space.StoreBudget()))
+	}
+	before := evicted()
+	chosen := s.disks[s.random.IntN(len(s.disks))]
+	wholeMachine := s.random.IntN(2) == 0
+	leaving := slices.DeleteFunc(slices.Clone(s.disks), func(d *disk) bool {
+		leaves := d == chosen || (wholeMachine && d.machine == chosen.machine)
+		return d.dead || !leaves
+	})
+	for _, event := range []string{"kill", "revive"} {
+		for _, d := range leaving {
+			s.run(event, d.id)
+		}
+		if event == "kill" && len(leaving) > 0 {
+			s.run("round", "")
+		}
+		if now := evicted(); now > before {
+			s.fail("%d MiB of history are evicted, instead of %d", now>>20, before>>20)
+		}
+	}
 }
 
 // incomplete returns the containers that lack a replica or a shard for which there is a disk, full or not. The data of
