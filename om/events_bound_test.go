@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -62,6 +64,12 @@ func TestEventsAreBounded(t *testing.T) {
 			return len(keys) == 10 && keys[0] == "k20" && keys[9] == "k29"
 		})
 	}
+	status := advice.Status{Problems: func() ([]*ompb.Problem, error) {
+		return submit(t, s, ompb.New(&ompb.GetStatus{})).GetStatus().GetProblems(), nil
+	}}
+	until(t, nil, "the status names the dropped events", func() bool {
+		return strings.Contains(fmt.Sprint(status.Problems()), "20 for the notification target hook")
+	})
 
 	closeServer(t, s)
 	c.Events.Targets = c.Events.Targets[:1]
@@ -77,6 +85,12 @@ func TestEventsAreBounded(t *testing.T) {
 	until(t, nil, "the metric of waiting events", func() bool { return eventsWaiting(t, s, "hook") == 5 && eventsWaiting(t, s, "gone") == 10 })
 	up.Store(true)
 	until(t, nil, "the metric after the delivery", func() bool { return eventsWaiting(t, s, "hook") == 0 })
+
+	closeServer(t, s)
+	up.Store(false)
+	c.Events.Targets = append(c.Events.Targets, "gone=webhook:"+hook.URL)
+	s = openServer(t, c)
+	status.Follow(t, advice.Quotes{"delivery-failing": "Bring the target back"}, func() { up.Store(true) })
 }
 
 // eventsWaiting returns the metric of the events that wait for a target, -1 if there is none.

@@ -127,6 +127,9 @@ func (s *Server) describeActivity(leader *leaderState, facts *status.Facts) {
 	facts.Gateways = leader.gateways.Heard()
 	facts.Growth = s.growth.Rate()                 // how fast the disks are filling up
 	facts.Reported = s.reports.Current(time.Now()) // problems that other servers have reported
+	for _, found := range s.events.Deliveries.Problems("the metadata server") {
+		facts.Reported = append(facts.Reported, found.Problem())
+	}
 	facts.Jobs = s.refreshJobStatus()
 
 	// For each silent datanode, the time left until om gives up on it and rebuilds its data elsewhere.

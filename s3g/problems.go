@@ -81,6 +81,10 @@ func (s *Server) problems(now time.Time) (all []problems.Found) {
 		all = append(all, problems.Found{Kind: kind, Items: []string{file + " on " + s.name() + " " + when}})
 	}
 	all = slices.Concat(all, s.encryptionProblems(), s.vaultProblems(now), s.loadProblems(now), s.signOnProblems())
+	all = append(all, s.gateway.accessLogs.Deliveries.Problems(s.name())...)
+	if s.audit != nil {
+		all = append(all, s.audit.Deliveries.Problems(s.name())...)
+	}
 	if regressions := s.regressions.Load(); regressions != nil {
 		all = append(all, *regressions...)
 	}

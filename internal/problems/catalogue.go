@@ -52,6 +52,7 @@ func Sections() []Section {
 		{"Disks, machines and redundancy", hardwareEntries[:]},
 		{"Backup, replication and undo", backupEntries[:]},
 		{"Space and load", spaceEntries[:]},
+		{"Events and logs", deliveryEntries[:]},
 		{"Access", accessEntries[:]},
 		{"Settings", setupEntries[:]},
 	}

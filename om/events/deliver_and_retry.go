@@ -52,6 +52,7 @@ func (s *sender) run(ctx context.Context, node *raftnode.Node) {
 		pause := s.cfg.PollInterval
 		switch err := s.deliver(ctx, node); {
 		case err == nil:
+			s.Deliveries.Attempted(titleOf(s.name), nil) // nothing waits, or another om leads
 			s.backoff.Reset()
 		case errors.Is(err, ozerr.NotLeader) || ctx.Err() != nil: // not a failure of the target
 		default:
@@ -97,7 +98,9 @@ func (s *sender) deliver(ctx context.Context, node *raftnode.Node) error {
 // sendAll returns how many records the target has taken.
 func (s *sender) sendAll(ctx context.Context, records []Record) (taken int, err error) {
 	for part := range slices.Chunk(records, s.target.AtOnce()) {
-		if err := s.send(ctx, func(ctx context.Context) error { return s.target.Send(ctx, part) }); err != nil {
+		err := s.send(ctx, func(ctx context.Context) error { return s.target.Send(ctx, part) })
+		s.Deliveries.Attempted(titleOf(s.name), err)
+		if err != nil {
 			return taken, err
 		}
 		taken += len(part)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -36,7 +37,8 @@ type Dispatcher struct {
 	metrics *metrics
 	senders map[string]*sender // by name of the target
 
-	Recent Recent
+	Recent     Recent
+	Deliveries problems.Deliveries
 }
 
 // New opens the configured targets. Nothing is sent before Run.
@@ -138,3 +140,6 @@ type Config struct {
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config { return conf.WithDefaults(Config{PollInterval: 100 * time.Millisecond}) }
+
+// titleOf returns the name of a target in the status.
+func titleOf(target string) string { return "the notification target " + target }

@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -29,6 +30,7 @@ func (d *Dispatcher) TrimBacklog(ctx context.Context, node *raftnode.Node) error
 	}
 	for _, target := range targets {
 		if d.senders[target] == nil {
+			d.Deliveries.Attempted(titleOf(target), errors.New("events wait for it, but it is not configured"))
 			d.log.Error().Str("target", target).
 				Msg("events are waiting for a target that is not configured (mini.om.notification.targets)")
 		}
@@ -63,6 +65,7 @@ func (d *Dispatcher) trim(ctx context.Context, node *raftnode.Node, target strin
 		if err := forget(ctx, node, oldest); err != nil {
 			return err
 		}
+		d.Deliveries.Dropped(titleOf(target), len(oldest), errors.New("too many events were waiting"))
 		d.metrics.dropped.WithLabelValues(target).Add(float64(len(oldest)))
 		d.log.Error().Str("target", target).Int("events", len(oldest)).Int("kept", d.cfg.Backlog).Msg(
 			"EVENTS ARE LOST: the target does not accept them and too many are waiting (mini.om.notification.backlog)")

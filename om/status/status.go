@@ -61,7 +61,7 @@ type Facts struct {
 	IsMultiDiskServer  bool                     // one server with several disks, which names lost disks itself
 	IsComposeService   bool                     // the datanodes are one service of Compose
 	IsServerCluster    bool                     // a cluster of "ozone server", whose machines run all servers
-	Reported           []*ompb.Problem          // by other servers
+	Reported           []*ompb.Problem          // by other servers, and by the delivery of events
 	Jobs               []*ompb.JobStatus
 	Backup             *ompb.BackupState
 

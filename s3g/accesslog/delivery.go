@@ -7,6 +7,7 @@ package accesslog
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
@@ -46,6 +48,8 @@ type Log struct {
 	log        zerolog.Logger
 	withoutLog simplelru.LRUCache[string, time.Time] // buckets without a log, with the time when the entry expires
 	wake       chan struct{}                         // there is something to deliver
+
+	Deliveries problems.Deliveries
 
 	mu      sync.Mutex
 	batches map[batchID]*batch
@@ -104,6 +108,7 @@ func (l *Log) Add(r *Record) {
 	tooManyBatches := b == nil && len(l.batches) >= maxBatches
 	if outOfMemory || tooManyBatches {
 		l.lost(1)
+		l.Deliveries.Dropped("access logs", 1, errors.New("too many lines were waiting"))
 		return
 	}
 	if b == nil {
@@ -190,11 +195,16 @@ func (l *Log) due(all bool) map[batchID]batch {
 func (l *Log) store(ctx context.Context, id batchID, b batch, flush bool) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
+	title := "the access log of the bucket " + id.bucket
+	lineCount := bytes.Count(b.lines, []byte("\n"))
 	target, err := l.find(ctx, id.bucket)
-	if err != nil {
+	if errors.Is(err, errNoTarget) {
+		l.Deliveries.Dropped(title, lineCount, err)
+	} else if err != nil {
 		return 0, err
 	}
 	if target == nil { // the bucket has no log, so its lines are dropped
+		l.Deliveries.Attempted(title, nil)
 		l.withoutLog.Add(id.bucket, time.Now().Add(quietTime))
 		return len(b.lines), nil
 	}
@@ -203,14 +213,15 @@ func (l *Log) store(ctx context.Context, id batchID, b batch, flush bool) (int, 
 		return 0, nil
 	}
 	// The first field of each line is the owner of the bucket, who was not known when the line was added.
-	lineCount := bytes.Count(b.lines, []byte("\n"))
 	content := make([]byte, 0, len(b.lines)+lineCount*(len(target.Owner)+1))
 	for line := range bytes.Lines(b.lines) {
 		content = append(content, target.Owner...)
 		content = append(content, ' ')
 		content = append(content, line...)
 	}
-	return len(b.lines), target.Put(ctx, target.key(id.bucket, id.day, time.Now()), content)
+	err = target.Put(ctx, target.key(id.bucket, id.day, time.Now()), content)
+	l.Deliveries.Attempted(title, err)
+	return len(b.lines), err
 }
 
 // retryOrGiveUp schedules another attempt for a batch of log lines whose delivery has failed. If the delivery is
@@ -225,6 +236,7 @@ func (l *Log) retryOrGiveUp(id batchID) {
 	if now.After(dueAt.Add(maxAge)) {
 		lineCount := bytes.Count(pending.lines, []byte("\n"))
 		l.lost(float64(lineCount))
+		l.Deliveries.Dropped("access logs", lineCount, errors.New("they could not be stored for an hour"))
 		l.dropLinesLocked(id, len(pending.lines), now)
 		return
 	}

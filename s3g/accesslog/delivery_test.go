@@ -206,3 +206,21 @@ func TestStopStoresNoLineTwice(t *testing.T) {
 		}
 	})
 }
+
+func TestUndeliveredLinesAreProblems(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLog(&shelf{refuse: true}, time.Hour)
+		l.Add(testRecord("b"))
+		l.Flush(t.Context())
+		time.Sleep(retryTime)
+		l.Flush(t.Context())
+		if got := l.Deliveries.Problems("s3g"); len(got) != 1 || got[0].Kind != "delivery-failing" {
+			t.Errorf("with a target that refuses: got %v, want delivery-failing", got)
+		}
+		l.find = func(context.Context, string) (*Target, error) { return nil, errNoTarget }
+		l.Flush(t.Context())
+		if got := l.Deliveries.Problems("s3g"); len(got) != 1 || got[0].Kind != "records-dropped" {
+			t.Errorf("with a target that is gone: got %v, want records-dropped", got)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package accesslog
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -43,8 +44,10 @@ func (t *Target) key(bucket string, day, now time.Time) string {
 	return t.Prefix + t.Account + "/" + t.Region + "/" + bucket + at.Format("/2006/01/02/") + at.Format(format) + unique
 }
 
-// findTarget returns where the access log of a bucket goes. It returns nil if the bucket has no log, if the bucket or
-// its target bucket is gone, or if the target bucket no longer accepts the log.
+var errNoTarget = errors.New("the target bucket is gone, or no longer accepts the log")
+
+// findTarget returns where the access log of a bucket goes. It returns nil if the bucket has no log, or is gone. A log
+// that has nowhere to go gives errNoTarget.
 func (s *Service) findTarget(ctx context.Context, bucketName string) (*Target, error) {
 	source, err := s.store.GetBucket(ctx, client.S3Bucket(bucketName), anyOwner)
 	if err != nil {
@@ -57,11 +60,11 @@ func (s *Service) findTarget(ctx context.Context, bucketName string) (*Target, e
 
 	targetBucket, err := s.store.GetBucket(ctx, client.S3Bucket(config.TargetBucket), anyOwner)
 	if err != nil {
-		return nil, unlessMissing(err)
+		return nil, cmp.Or(unlessMissing(err), errNoTarget)
 	}
 	accepts, err := s.stillAcceptsLog(ctx, source, targetBucket, config.TargetPrefix)
 	if !accepts || err != nil {
-		return nil, err
+		return nil, cmp.Or(err, errNoTarget)
 	}
 
 	target := &Target{

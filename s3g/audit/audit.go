@@ -17,6 +17,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
@@ -45,6 +46,8 @@ type Sink struct {
 	queue chan []byte // nil without a webhook
 
 	transport *http.Transport
+
+	Deliveries problems.Deliveries
 }
 
 // Open returns the sink for cfg, nil if that has no destination. The caller runs Run, and then calls Close.
@@ -87,6 +90,7 @@ func (s *Sink) Write(record []byte) (int, error) {
 
 func (s *Sink) undelivered(records []byte, why error) {
 	for record := range bytes.Lines(records) {
+		s.Deliveries.Dropped("the audit log", 1, why)
 		s.log.Error().Err(why).RawJSON("record", bytes.TrimSpace(record)).Msg("an audit record was not delivered")
 	}
 }
