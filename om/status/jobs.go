@@ -28,6 +28,9 @@ func jobProblems(f *Facts) (all []*ompb.Problem) {
 		if r.Error != "" {
 			item += "; " + r.Error
 		}
+		if hasNoKnownCause := j.Running && r.Failed == 0 && r.Error == ""; hasNoKnownCause {
+			item += "; nothing has failed, so check whether the target's disk or network hangs or is too slow"
+		}
 		kind := problems.ReplicationIncomplete
 		if j.Job == ompb.BackupJob {
 			kind = problems.BackupIncomplete

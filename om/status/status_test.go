@@ -515,3 +515,10 @@ func TestSummaryOfAFaultIsNoReminder(t *testing.T) {
 		t.Errorf("got the summary %q, want it unchanged", got)
 	}
 }
+
+func TestLateJobWithoutAnErrorNamesACause(t *testing.T) {
+	job := &ompb.JobStatus{Job: ompb.BackupJob, Late: true, Running: true, Report: &ompb.JobReport{}}
+	if got := jobProblems(&Facts{Jobs: []*ompb.JobStatus{job}})[0].Items[0]; !strings.Contains(got, "hangs") {
+		t.Errorf("got %q, want a hint at a hanging target", got)
+	}
+}
