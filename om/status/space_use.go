@@ -194,8 +194,8 @@ func (s Space) adviceForVersions() string {
 func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
 	// A full store normally evicts history to free space. Explain why that is not happening yet.
 	if f.OtherProgramTookSpace && f.HistoryBytes > 0 {
-		found.AdviceBefore += "Another program has just taken space on the disks: remove its files. " +
-			"History is evicted only if that shortage lasts for 15 minutes. "
+		found.AdviceBefore += "Other programs use space on the disks, perhaps only briefly: remove files that " +
+			"you do not need. History is evicted only if that shortage lasts for 15 minutes. "
 	}
 
 	// Name the largest user of the disks first. If that is not the store, suggest nothing destructive for a trifle.
