@@ -100,6 +100,15 @@ to an older version afterwards.
 
   ozone admin om finalize`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+			// A leader raises the level only to its own, so an old one would report success.
+			group, err := c.Roles(ctx)
+			if err != nil {
+				return err
+			}
+			if group.SupportedLevel < ompb.FeatureLevel {
+				return ozerr.New(ozerr.InvalidArgument,
+					"the leading metadata server runs an older version than this command: upgrade it first")
+			}
 			if err := c.FinalizeOMs(ctx); err != nil {
 				return err
 			}
