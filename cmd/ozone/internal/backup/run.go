@@ -18,6 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/server"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
@@ -191,8 +192,8 @@ func withStore(ctx context.Context, s *cli.Session, use func(store backup.Store,
 	return cmp.Or(err, closeErr)
 }
 
-// encryptionKeys returns the configured keys, or else those in the folder of the store that runs on this machine. It
-// refuses damaged keys, because a restore could not read the encrypted objects.
+// encryptionKeys returns the configured keys, or else those in the folder of the store that runs on this machine, or
+// else MinIO's. It refuses damaged keys, because a restore could not read the encrypted objects.
 func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, error) {
 	keys, err := backup.EncryptionKeys(settings)
 	source := "the configured keys of server-side encryption"
@@ -201,6 +202,9 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	if noneConfigured && local.EncryptionKeys != "" {
 		source = local.EncryptionKeysFile()
 		keys, err = os.ReadFile(source)
+	} else if noneConfigured {
+		source = "MINIO_KMS_SECRET_KEY"
+		keys, err = minIOKeys(s.Vars, settings.Clone())
 	}
 	if keys == nil || err != nil {
 		return nil, err
@@ -209,6 +213,18 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 		return nil, fmt.Errorf("%s: %w", source, err)
 	}
 	return keys, nil
+}
+
+// minIOKeys returns the keys that "ozone server" would take from vars, or nil. It adds them to settings.
+func minIOKeys(vars []string, settings *conf.Config) ([]byte, error) {
+	values, err := server.KeySettings(vars)
+	if err != nil {
+		return nil, err
+	}
+	if err := settings.SetDefaults(values); err != nil {
+		return nil, err
+	}
+	return backup.EncryptionKeys(settings)
 }
 
 // checkKeysMatchGateways checks that the backup will get every encryption key that a running gateway uses. On the way,

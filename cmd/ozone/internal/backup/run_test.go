@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/standalone"
@@ -58,5 +59,18 @@ func TestCopyOfAStoreIsNotBackedUp(t *testing.T) {
 	}
 	if checkStoreIsOriginal(local) == nil {
 		t.Error("checkStoreIsOriginal accepts a store that is marked as a copy")
+	}
+}
+
+func TestRunTakesTheKeyOfMinIO(t *testing.T) {
+	key := "my-key:" + strings.Repeat("A", 43) + "="
+	s := &cli.Session{Environment: cli.Environment{Vars: []string{"MINIO_KMS_SECRET_KEY=" + key}}}
+	settings, err := conf.Load(conf.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := encryptionKeys(s, settings, "")
+	if want := key + "\n\n" + keyfile.ServesKMS + "\n"; string(got) != want {
+		t.Errorf("got %q (%v), want %q", got, err, want)
 	}
 }

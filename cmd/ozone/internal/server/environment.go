@@ -213,15 +213,7 @@ func (e *environment) settings() (map[string]string, error) {
 	if e.get("MINIO_PROMETHEUS_AUTH_TYPE") == "public" {
 		set["mini.s3g.metrics.public"] = "true"
 	}
-	key, err := e.secret("MINIO_KMS_SECRET_KEY")
-	if err != nil {
-		return nil, err
-	}
-	if key != "" {
-		set["ozone.s3g.sse.keys"] = key
-		set["mini.s3g.kms.static"] = "true" // the same key also serves requests for aws:kms
-	}
-	if err := cmp.Or(e.auditWebhook(set), e.singleSignOn(set), e.checkProtections()); err != nil {
+	if err := cmp.Or(e.encryptionKey(set), e.auditWebhook(set), e.singleSignOn(set), e.checkProtections()); err != nil {
 		return nil, err
 	}
 	targets, err := e.notificationTargets()
@@ -232,6 +224,30 @@ func (e *environment) settings() (map[string]string, error) {
 		set["mini.om.notification.targets"] = strings.Join(targets, ",")
 	}
 	return set, nil
+}
+
+// encryptionKey adds the settings for MINIO_KMS_SECRET_KEY to set.
+func (e *environment) encryptionKey(set map[string]string) error {
+	key, err := e.secret("MINIO_KMS_SECRET_KEY")
+	if err != nil {
+		return err
+	}
+	if key != "" {
+		set["ozone.s3g.sse.keys"] = key
+		set["mini.s3g.kms.static"] = "true" // the same key also serves requests for aws:kms
+	}
+	return nil
+}
+
+// KeySettings returns the settings that "ozone server" derives from MINIO_KMS_SECRET_KEY, in any of its forms. vars is
+// formatted like os.Environ.
+func KeySettings(vars []string) (map[string]string, error) {
+	e, err := newEnvironment(vars)
+	if err != nil {
+		return nil, err
+	}
+	set := map[string]string{}
+	return set, e.encryptionKey(set)
 }
 
 // harmless are variables that can be ignored silently: they turn something off that does not
