@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/events"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
@@ -66,6 +67,8 @@ type Config struct {
 	ReleaseLocks bool `conf:"mini.om.lock.release"`
 
 	MinDisk uint64 `conf:"mini.om.min.free.space"`
+	// DiskLimit makes the disk of Dir smaller than statfs(2) says. Optional.
+	DiskLimit *dirsize.Limit
 	// DiskSpace returns the size and the free space of the disk of Dir, in bytes; nil: statfs(2).
 	DiskSpace func() (capacity, free uint64, err error)
 
@@ -146,6 +149,7 @@ func FromConf(settings *conf.Config) (Config, error) {
 	if base := settings.String("ozone.metadata.dirs"); cfg.Dir == "" && base != "" {
 		cfg.Dir = filepath.Join(base, "om")
 	}
+	cfg.DiskLimit = dirsize.NewLimit(cfg.Dir, cfg.Raft.DiskCapacity)
 	if err := cfg.addressesFrom(settings); err != nil {
 		return cfg, fmt.Errorf("om: %w", err)
 	}

@@ -149,11 +149,12 @@ func (s *Server) diskSpace() (capacity, free uint64, err error) {
 	if err := unix.Statfs(s.cfg.Dir, &st); err != nil {
 		return 0, 0, err
 	}
+	capacity, free = s.cfg.DiskLimit.Apply(st.Blocks*uint64(st.Bsize), st.Bavail*uint64(st.Bsize))
 	hasInodeLimit := st.Files > 0
 	if hasInodeLimit && st.Ffree < minInodes {
-		return st.Blocks * uint64(st.Bsize), 0, nil
+		return capacity, 0, nil
 	}
-	return st.Blocks * uint64(st.Bsize), st.Bavail * uint64(st.Bsize), nil
+	return capacity, free, nil
 }
 
 // diskTrouble says in words what is wrong with the disk, "" if it has space.
@@ -162,6 +163,8 @@ func (s *Server) diskTrouble() string {
 	switch {
 	case !low:
 		return ""
+	case s.cfg.DiskLimit != nil:
+		return humanize.IBytes(free) + " left of the disk (df, df -i) or of mini.disk.capacity"
 	case free == 0:
 		return "no space or no inodes left (df, df -i)"
 	}

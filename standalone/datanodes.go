@@ -34,6 +34,7 @@ func (c *Cluster) datanodeConfig(folder string, number int, extraSettings map[st
 	}
 	cfg.Dirs = []string{dir} // FromConf splits the setting at commas, which would break a path that contains one
 
+	cfg.SharesParent = true
 	cfg.Network = c.opts.Host.Network
 	cfg.Files = c.opts.Host.Files
 	cfg.BootID = c.opts.Host.BootID

@@ -59,7 +59,7 @@ func (s *diskStore) diskOptions() disks.Options {
 	o := s.c.opts
 	return disks.Options{
 		Paths: o.DataDirs, TablesDir: o.TablesDir, Files: o.Host.Files, Fstab: o.Host.Fstab, Log: o.Log,
-		FormerFolders: o.FormerFolders,
+		FormerFolders: o.FormerFolders, Capacity: uint64(o.Conf.Size("mini.disk.capacity")),
 	}
 }
 

@@ -3,11 +3,13 @@ package standalone
 import (
 	"cmp"
 	"net/http"
+	"path/filepath"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/om"
 )
 
@@ -41,5 +43,6 @@ func (h Host) OMConfig(settings *conf.Config) (om.Config, error) {
 	cfg.Raft.Network = h.withDefaults().Network
 	cfg.BootID = h.BootID
 	cfg.Raft.Memory = memory.FromConf(settings).OM()
+	cfg.DiskLimit = dirsize.NewLimit(filepath.Dir(cfg.Dir), cfg.Raft.DiskCapacity) // the datanodes count too
 	return cfg, err
 }

@@ -22,6 +22,7 @@ x-server: &server
   environment: &environment
     OZONE-SITE.XML_mini.published.ip: ${MINI_OZONE_IP:-127.0.0.1}
     OZONE-SITE.XML_ozone.server.default.replication: ${OZONE_REPLICATION_FACTOR:-3}
+    OZONE-SITE.XML_mini.disk.capacity: ${MINI_OZONE_CAPACITY:-0}
     MC_HOST_local: http://thisisakey:any-secret@s3g:${MINI_OZONE_S3_PORT:-9878}
     # The servers share few processors, and would spend a quarter of their time waking idle threads. Calls to the
     # disk and the network still run in parallel.

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
@@ -34,6 +35,8 @@ type Disk struct {
 	ReadOnly bool
 	// Watch is shared with the other users of the disk; nil: there are none.
 	Watch *diskprogress.Watch
+
+	Limit *dirsize.Limit // nil: the whole disk may be used
 }
 
 // disk is a disk of a Set. An operation on a disk may never return, so it runs in do, and only

@@ -149,6 +149,9 @@ func (d *disk) noAnswerError() error {
 // callers that are waiting for query.
 func (d *disk) readUsage(query *usageQuery) {
 	usage, err := d.FS.Usage(d.Dir)
+	if err == nil {
+		usage.Capacity, usage.Free = d.Limit.Apply(usage.Capacity, usage.Free)
+	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -121,6 +121,9 @@ var keys = []Key{
 	{Name: "mini.datanode.rack", Kind: KindString, Default: "",
 		Doc: "The rack or zone of this datanode, such as /rack1. Copies are in at least two racks, " +
 			"and on different machines, if possible. If it is empty, net.topology.table.file.name counts."},
+	{Name: "mini.disk.capacity", Kind: KindSize, Default: "0", Min: "0",
+		Doc: "How much the store's folder on each disk may hold, for a quota or a virtual disk whose limit the file " +
+			"system does not show. 0: the whole disk."},
 	{Name: "mini.log.level", Kind: KindString, Default: "info",
 		OneOf: []string{"trace", "debug", "info", "warn", "error"},
 		Doc:   "Lowest level of the messages that are logged: trace, debug, info, warn or error."},

@@ -56,7 +56,7 @@ func Serve(ctx context.Context, name string, config *conf.Config, log zerolog.Lo
 		return err
 	}
 	if err := runWithGracePeriod(ctx, gracePeriod, start); err != nil {
-		return err
+		return ExplainQuota(err)
 	}
 	log.Info().Msg("started")
 
@@ -69,7 +69,7 @@ func Serve(ctx context.Context, name string, config *conf.Config, log zerolog.Lo
 	if drainer, ok := server.(Drainer); ok {
 		gracePeriod += drainer.DrainTimeout() // Close first lets running requests finish
 	}
-	return errors.Join(failure, runWithGracePeriod(ctx, gracePeriod, server.Close))
+	return ExplainQuota(errors.Join(failure, runWithGracePeriod(ctx, gracePeriod, server.Close)))
 }
 
 // runWithGracePeriod runs f, which starts or closes a server, and returns its error. Once ctx is done, f has the time

@@ -18,6 +18,9 @@ func (c *Config) largestFile() int64 {
 	}
 	const mib = 1 << 20
 	capacity := int64(disk.Blocks) * int64(disk.Bsize)
+	if c.DiskCapacity > 0 {
+		capacity = min(capacity, int64(c.DiskCapacity))
+	}
 	// Several such files pile up between two compactions, so each may take only a small share of the disk.
 	wholeMiB := capacity / filesPerDisk / mib
 	return max(wholeMiB, 1) * mib

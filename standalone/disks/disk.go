@@ -13,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 )
 
@@ -51,6 +52,8 @@ type Disk struct {
 	capacity, free uint64
 
 	slowProgress time.Time // see Set.SlowProgress; guarded by mu
+
+	limit *dirsize.Limit // see Options.Capacity
 }
 
 var errNoAnswer = errors.New("it does not answer")
@@ -262,6 +265,11 @@ func syncFile(root *os.Root, name string) error {
 
 // Folder returns a Disk for a folder outside the store, so that Do can access the folder with a timeout.
 func Folder(path string) *Disk { return &Disk{Path: path, examined: true} }
+
+// newDisk returns the disk at path, which is yet to be examined.
+func (s *Set) newDisk(path string) *Disk {
+	return &Disk{Path: path, fs: s.opts.Files, limit: dirsize.NewLimit(path, s.opts.Capacity), pause: shortestPause}
+}
 
 // Asleep reports whether a disk has been idle for so long that Do allows it extra time to spin up.
 func (s *Set) Asleep(d *Disk) bool { return d.asleep(s.opts.timeouts) }

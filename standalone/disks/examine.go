@@ -303,6 +303,7 @@ func (d *Disk) readOptionalFile(name string) (content []byte, ok bool, err error
 // measureSpace updates the numbers that Space returns. After an error, the old numbers stay.
 func (d *Disk) measureSpace() {
 	if u, err := d.fileSystem().Usage(d.Path); err == nil {
+		u.Capacity, u.Free = d.limit.Apply(u.Capacity, u.Free)
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.capacity = u.Capacity
@@ -384,9 +385,9 @@ func (d *Disk) renewIfDue() *Disk {
 	case d.ended == nil: // still in use
 		return nil
 	case d.changed: // a folder that has changed is due at once
-		return &Disk{Path: d.Path, fs: d.fs, pause: shortestPause}
+		return &Disk{Path: d.Path, fs: d.fs, limit: d.limit, pause: shortestPause}
 	case !d.retryAt.IsZero() && time.Now().After(d.retryAt):
-		return &Disk{Path: d.Path, fs: d.fs, pause: min(2*d.pause, longestPause)}
+		return &Disk{Path: d.Path, fs: d.fs, limit: d.limit, pause: min(2*d.pause, longestPause)}
 	}
 	return nil
 }

@@ -286,7 +286,7 @@ func (s *Set) Add(ctx context.Context, path string, force bool) error {
 	}
 
 	// Read the folder afresh. pause is the delay before a retry, should the disk fail.
-	disk := &Disk{Path: path, fs: s.opts.Files, pause: shortestPause}
+	disk := s.newDisk(path)
 	examine := func(disk *Disk) error { return disk.examine(&s.opts) }
 	if err := s.runWithTimeout(ctx, disk, examine); err != nil {
 		if ctx.Err() == nil { // a cancelled request is not the folder's fault

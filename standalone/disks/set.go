@@ -58,6 +58,8 @@ type Options struct {
 	Log   zerolog.Logger
 
 	timeouts diskTimeouts
+
+	Capacity uint64 // how many bytes each folder may hold; 0: the whole disk
 }
 
 // Set is the disks of a running store. All methods are safe for concurrent use.

@@ -213,7 +213,7 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 		if s.diskAt(path) != nil {
 			return ozerr.New(ozerr.InvalidArgument, "%s is named twice", path)
 		}
-		d := &Disk{Path: path, fs: s.opts.Files, pause: shortestPause}
+		d := s.newDisk(path)
 		added = append(added, d)
 		s.register(d)
 	}

@@ -1,0 +1,49 @@
+package dirsize
+
+import (
+	"sync"
+	"time"
+)
+
+// A folder with many files is measured less often, so that measuring takes only a small share of the time.
+const (
+	pauseFactor  = 100
+	longestPause = time.Minute
+)
+
+// Limit is the size that the user has stated for a disk whose file system does not show it (mini.disk.capacity). It is
+// safe for concurrent use.
+type Limit struct {
+	dir      string
+	capacity uint64
+
+	mu         sync.Mutex
+	used       uint64 // by the folder, as last measured
+	freeThen   uint64 // on the file system, at that time
+	validUntil time.Time
+}
+
+// NewLimit limits the files below dir to capacity bytes. For 0 it returns nil, which limits nothing.
+func NewLimit(dir string, capacity uint64) *Limit {
+	if capacity == 0 {
+		return nil
+	}
+	return &Limit{dir: dir, capacity: capacity}
+}
+
+// Apply takes the present size and free space of the file system, and returns those that the store must go by.
+func (l *Limit) Apply(realCapacity, realFree uint64) (capacity, free uint64) {
+	if l == nil {
+		return realCapacity, realFree
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if began := time.Now(); !began.Before(l.validUntil) {
+		l.used = Of(l.dir)
+		l.freeThen = realFree
+		l.validUntil = time.Now().Add(min(pauseFactor*time.Since(began), longestPause))
+	}
+	// Until the next measurement, assume that the store has written whatever the file system has lost.
+	used := l.used + l.freeThen - min(l.freeThen, realFree)
+	return min(realCapacity, l.capacity), min(realFree, l.capacity-min(l.capacity, used))
+}
