@@ -347,6 +347,7 @@ func (s *Server) addStatus(hb *dnpb.Heartbeat) {
 	hb.ClusterId = s.joinedCluster()
 	hb.Disks = s.store.Disks()
 	hb.Copying = s.orders.copying()
+	hb.CopiedBytes = s.orders.copiedBytes()
 	hb.LedNs = int64(s.latestOM.sinceLeaderAnswered()) // how long ago om last had a leader, as far as we know
 
 	// This datanode keeps a backup of om's metadata. OldBackupNs is the age of that backup if it is too old, or else 0.

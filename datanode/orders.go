@@ -32,11 +32,13 @@ type orders struct {
 	queued          map[uint64]bool        // waiting or running
 	lastRepairOrder map[store.LogID]uint64 // the latest order to repair
 	removing        map[store.LogID]bool   // being removed
+	copied          map[uint64]uint64      // bytes of the running repairs, by container
 	lastCopy        time.Time
 }
 
 func newOrders(s *Server) *orders {
 	return &orders{
+		copied:          map[uint64]uint64{},
 		s:               s,
 		quickQueue:      make(chan *dnpb.Order, maxOrders),
 		repairQueue:     make(chan *dnpb.Order, maxOrders),

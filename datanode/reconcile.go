@@ -47,6 +47,8 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 	if removing {
 		return ozerr.New(ozerr.Unavailable, "container %d is being removed", what.GetContainer())
 	}
+	stopCounting := o.countCopied(log.Container)
+	defer stopCounting()
 	return o.repairWithFallback(ctx, what)
 }
 
@@ -57,7 +59,7 @@ func (o *orders) repairLog(ctx context.Context, order *dnpb.ReconcileContainer) 
 	start := time.Now()
 
 	// The store decides where the repaired blocks go: into the existing log if it is healthy, or else into a new one.
-	destination, err := o.s.store.Repair(ctx, id, o.throttle)
+	destination, err := o.s.store.Repair(ctx, id, o.throttleRepair(id.Container))
 	if err != nil {
 		return err
 	}
@@ -143,7 +145,8 @@ func (o *orders) newReconcile(what *dnpb.ReconcileContainer, repair *store.Repai
 	return &reconcile{
 		order: what, leader: o.s.cfg.Leader, nodes: sourceNodes{o.s}, repair: repair, slow: map[string]bool{},
 		keepReasons: map[uint64]keepReason{}, shard: logOf(what).Shard, reader: o.s.reader,
-		throttle: o.throttle, fetched: o.s.metrics.fetched, indexFailed: repair.MayLackRows(),
+		throttle: o.throttleRepair(what.GetContainer()), fetched: o.s.metrics.fetched,
+		indexFailed: repair.MayLackRows(),
 	}
 }
 

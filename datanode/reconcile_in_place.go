@@ -73,7 +73,7 @@ func (o *orders) repairOnlyCopy(ctx context.Context, order *dnpb.ReconcileContai
 // This is only first aid: the file keeps its damaged records until it is replaced with a new one. An error means that
 // the file must not be replaced yet.
 func (o *orders) repairDamagedInPlace(ctx context.Context, order *dnpb.ReconcileContainer) (blockFindings, error) {
-	repair, err := o.s.store.BeginInPlaceRepair(ctx, logOf(order), o.throttle)
+	repair, err := o.s.store.BeginInPlaceRepair(ctx, logOf(order), o.throttleRepair(order.GetContainer()))
 	if err != nil {
 		return blockFindings{}, err
 	}

@@ -2,6 +2,7 @@ package datanode
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -23,6 +24,40 @@ func (o *orders) throttle(ctx context.Context, n int) error {
 	o.lastCopy = time.Now()
 	o.mu.Unlock()
 	return ozerr.Wrap(ozerr.Timeout, o.rate.WaitN(ctx, n), "waiting to copy")
+}
+
+// throttleRepair returns the throttle for the repair of a container, which also counts its bytes.
+func (o *orders) throttleRepair(container uint64) func(context.Context, int) error {
+	return func(ctx context.Context, n int) error {
+		if err := o.throttle(ctx, n); err != nil {
+			return err
+		}
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if _, isRunning := o.copied[container]; isRunning { // a call to a hanging disk can outlive its repair
+			o.copied[container] += uint64(n)
+		}
+		return nil
+	}
+}
+
+// countCopied includes the repair of a container in copiedBytes, until stop is called.
+func (o *orders) countCopied(container uint64) (stop func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.copied[container] = 0
+	return func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		delete(o.copied, container)
+	}
+}
+
+// copiedBytes returns how far the running repairs are, by container. No report shows a new log before it is complete.
+func (o *orders) copiedBytes() map[uint64]uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return maps.Clone(o.copied)
 }
 
 // copyingWithin is how long after the last copied bytes a copy counts as running.

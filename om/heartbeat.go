@@ -137,7 +137,7 @@ func (s *Server) processReports(leader *leaderState, hb *dnpb.Heartbeat) (wantFu
 	leader.orders.Done(nodeID, hb.DoneOrders)
 	leader.orders.Fail(nodeID, hb.FailedOrders)
 	if hb.Copying { // the datanode is busy copying blocks, so its remaining orders must not time out
-		leader.repair.ReportProgress(nodeID)
+		leader.repair.ReportProgress(nodeID, hb.CopiedBytes)
 	}
 
 	for _, block := range hb.BadBlocks {

@@ -46,6 +46,7 @@ func milderObstacle(a, b Obstacle) Obstacle { return min(a, b) }
 // Backlog is the state of one kind of work.
 type Backlog struct {
 	Done, Left uint64          // estimated bytes to write; Done counts from the beginning of the work or of the term
+	Partial    uint64          // the part of Done that is in unfinished containers
 	Nodes      map[string]bool // the datanodes whose data are rebuilt or moved; read-only
 	Obstacle   Obstacle
 	Failure    string // why an order has failed
@@ -62,7 +63,6 @@ type backlog struct {
 // pending is the work that one container needs.
 type pending struct {
 	bytes    uint64
-	written  uint64   // by the running orders
 	nodes    []string // whose replicas or shards are replaced
 	obstacle Obstacle // as far as the container alone shows it
 }
@@ -76,7 +76,6 @@ func (a *assessment) noteBacklog(survey *survey, container *evaluation.Container
 	add := func(kind string, bytes uint64, replacedNodes []string) {
 		a.backlogOf(kind).add(container.Info.Id, pending{
 			bytes:    bytes,
-			written:  min(bytes, arrivedBytes(container)),
 			nodes:    replacedNodes,
 			obstacle: survey.obstacleOf(kind, container, verdict),
 		})
@@ -157,21 +156,51 @@ func (a *assessment) backlogOf(kind string) *backlog {
 	return a.backlogs[kind]
 }
 
-// arrivedBytes returns how many bytes running orders have written so far to a container's new replicas and shards.
-// Without these bytes, the reported progress would stand still for the minutes that it takes to finish a copy.
-func arrivedBytes(container *evaluation.Container) (sum uint64) {
-	// An unfinished copy has an order (Busy), and has not joined the replica set yet.
-	for _, replica := range container.Replicas {
-		if replica.Busy && !replica.Member {
-			sum += replica.Report.GetUsedBytes()
+// copyProgress is how far the orders for one container are, in bytes.
+type copyProgress struct{ copied, ordered uint64 }
+
+// partOf returns how many of a container's pending bytes are done. Orders can write more than is pending, because a
+// conversion writes all shards anew.
+func (p copyProgress) partOf(pending uint64) uint64 {
+	share := float64(p.copied) / float64(max(p.copied, p.ordered, pending, 1))
+	return uint64(share * float64(pending))
+}
+
+// progressByContainer returns the progress that the last assessment has not counted as done.
+func (r *running) progressByContainer() map[uint64]copyProgress {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := map[uint64]copyProgress{}
+	for key, task := range r.copies {
+		sum := all[key.container]
+		sum.copied += task.copied
+		sum.ordered += task.Bytes
+		all[key.container] = sum
+	}
+	return all
+}
+
+// forgetCountedCopies drops the progress of orders that have failed, or that countDone has counted. The others are kept
+// beyond their end, or the progress would fall while a new shard waits for the rest of its conversion.
+func (r *running) forgetCountedCopies(previous, current *assessment) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key, task := range r.copies {
+		left := current.pendingBytes(key.container)
+		isCounted := left == 0 || left < previous.pendingBytes(key.container)
+		_, hasFailed := r.failures[key]
+		if hasEnded := r.tasks[key] != task; hasEnded && (isCounted || hasFailed) {
+			delete(r.copies, key)
 		}
 	}
-	for _, shard := range container.Strays { // the shards outside the replica set
-		if shard.Busy {
-			sum += shard.Report.GetUsedBytes()
-		}
+}
+
+// pendingBytes returns the work that a container needs, in all backlogs.
+func (a *assessment) pendingBytes(container uint64) (bytes uint64) {
+	for _, backlog := range a.backlogs {
+		bytes += backlog.containers[container].bytes
 	}
-	return sum
+	return bytes
 }
 
 func isUnreadable(v evaluation.Verdict) bool {
@@ -263,6 +292,7 @@ func (m *Manager) Backlogs(silent map[string]time.Duration) map[string]Backlog {
 	copying, failureReasons := m.running.copyingAndFailedContainers(isSilent)
 	conditions := workConditions{
 		copying:        copying,
+		progress:       m.running.progressByContainer(),
 		failureReasons: failureReasons,
 		isStopped:      m.stopped.Load,
 		isSilent:       isSilent,
@@ -285,6 +315,7 @@ type workConditions struct {
 	isStopped      func() bool            // an administrator has stopped the repairs
 	isSilent       func(node string) bool // the datanode does not answer, but does not count as dead yet
 	forecast       planner.Forecast
+	progress       map[uint64]copyProgress
 }
 
 // summarize adds up the progress of a backlog's containers, and determines what holds up the backlog as a whole.
@@ -293,8 +324,10 @@ func (b *backlog) summarize(conditions workConditions) Backlog {
 	// The search for that minimum starts from the worst value.
 	sum := Backlog{Done: b.done, Nodes: b.nodes, Obstacle: worstObstacle}
 	for id, work := range b.containers {
-		sum.Done += work.written
-		sum.Left += work.bytes - work.written
+		written := conditions.progress[id].partOf(work.bytes)
+		sum.Partial += written
+		sum.Done += written
+		sum.Left += work.bytes - written
 
 		obstacle := conditions.obstacleOf(id, work)
 		sum.Obstacle = milderObstacle(sum.Obstacle, obstacle)

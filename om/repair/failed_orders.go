@@ -180,13 +180,14 @@ func (r *running) retrySoon(key replicaKey) {
 
 // progress handles a datanode's report that it is copying data. It restarts the timeouts of the datanode's unfinished
 // copies, rebuilds and repairs.
-func (r *running) progress(node string) {
+func (r *running) progress(node string, copied map[uint64]uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, task := range r.tasks {
 		isCopying := task.CopiesData() && !task.done
 		if task.Node == node && isCopying {
 			task.lastProgress = r.now()
+			task.copied = max(task.copied, copied[task.Container])
 		}
 	}
 }

@@ -121,6 +121,7 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		missing:       m.missing,
 		requestRound:  m.RunSoon,
 		tasks:         map[replicaKey]*task{},
+		copies:        map[replicaKey]*task{},
 		failures:      map[replicaKey]failure{},
 		partial:       map[heldKey]bool{},
 		verified:      map[heldKey]contentID{},
@@ -237,6 +238,7 @@ func (m *Manager) publishAssessment(assessed *assessment) {
 	assessed.warn(m.log, previous)
 	assessed.countDone(previous)
 	m.lastAssessment.Store(assessed)
+	m.running.forgetCountedCopies(previous, assessed)
 
 	m.damage.scheduleRoutineChecks(assessed.dueChecks...)
 	m.damage.forgetResolvedFailedWrites(assessed)
@@ -295,5 +297,8 @@ func (m *Manager) ReportFailedWrite(container uint64) {
 	m.RunSoon()
 }
 
-// ReportProgress notes that a datanode is copying, so its orders do not time out.
-func (m *Manager) ReportProgress(node string) { m.running.progress(node) }
+// ReportProgress notes that a datanode is copying, so its orders do not time out. copied has the bytes that its
+// running orders have copied, by container.
+func (m *Manager) ReportProgress(node string, copied map[uint64]uint64) {
+	m.running.progress(node, copied)
+}

@@ -31,6 +31,7 @@ type running struct {
 
 	mu            sync.Mutex
 	tasks         map[replicaKey]*task
+	copies        map[replicaKey]*task // the tasks that copy data, until forgetCountedCopies
 	failures      map[replicaKey]failure
 	verified      map[heldKey]contentID // replicas and shards that were compared with om's list
 	partial       map[heldKey]bool      // see isPartial
@@ -52,6 +53,7 @@ func contentOf(r *dnpb.ContainerReport) contentID { return contentID{r.GetConten
 type task struct {
 	planner.Step
 	lastProgress time.Time // time of the order, or of the last progress of its datanode
+	copied       uint64    // bytes, as its datanode has last reported
 	withdraw     func()
 	reason       string   // why the order has failed, if its datanode has said so
 	lost         []uint64 // the blocks that the failure of the order has named
@@ -218,6 +220,9 @@ func (r *running) registerTask(key replicaKey, task *task) bool {
 		return false
 	}
 	r.tasks[key] = task
+	if task.CopiesData() && task.coversAllBlocks() {
+		r.copies[key] = task
+	}
 	r.damage.dequeueBadBlocks(key, task.badBlocks()) // their repair is now running, and must not be planned again
 	return true
 }

@@ -35,7 +35,7 @@ func TestCopiesWithProgressAreNotLate(t *testing.T) {
 	}
 	for range 10 {
 		wait()
-		r.ReportProgress("dn1")
+		r.ReportProgress("dn1", nil)
 		r.running.expire(now)
 		if len(r.running.tasks) == 0 {
 			t.Fatal("a copy that makes progress is given up")

@@ -57,7 +57,8 @@ func (f *Facts) restoreWork() *ompb.Work {
 	}
 
 	total := backup.GetRestore().GetBytes()
-	work := &ompb.Work{Kind: ompb.WorkRestore, Done: total - min(total, backup.BytesLeft), Total: total}
+	done := total - min(total, backup.BytesLeft) + f.Backlogs[ompb.WorkRestore].Partial
+	work := &ompb.Work{Kind: ompb.WorkRestore, Done: min(done, total), Total: total}
 	switch {
 	case backup.Trouble != "":
 		work.WaitsFor = "the backup: " + backup.Trouble

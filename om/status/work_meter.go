@@ -8,11 +8,14 @@ import (
 )
 
 const (
-	// rateWindow is the time over which a rate is averaged. It is long, because work advances in large steps. Work
-	// that completes nothing for so long is stalled.
+	// rateWindow is the time over which a rate is averaged. Work that copies nothing for so long is stalled.
 	rateWindow = 5 * time.Minute
 	// readingEvery bounds the number of readings, however often the status is asked for.
 	readingEvery = time.Second
+	// shortestSpan is the least time over which a rate is measured. It covers several heartbeats.
+	shortestSpan = 5 * time.Second
+	// steadyFactor is how far the earlier and the recent rate may differ, if they are to predict the time left.
+	steadyFactor = 1.5
 )
 
 // Meter measures the rate of work from one status to the next. The zero value is ready for concurrent use.
@@ -49,20 +52,48 @@ func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 		}
 		s.add(latest)
 		active[w.Key()] = s
-		first := s.readings[0]
 		if idle := now.Sub(s.lastProgress.at); idle >= rateWindow {
 			w.StalledNs = int64(idle)
-		} else if span := now.Sub(first.at); span >= readingEvery {
-			w.Rate = float64(w.Done-first.done) / span.Seconds()
+		} else {
+			w.Rate = s.steadyRate(latest)
 		}
 	}
 	m.series = active
+}
+
+// steadyRate returns the average rate, or 0 if the last third of the time disagrees with the rest. No time left is
+// better than a wrong one.
+func (s *series) steadyRate(latest reading) float64 {
+	first := s.readings[0]
+	recentSpan := max(latest.at.Sub(first.at)/3, shortestSpan)
+	split := first
+	for _, r := range s.readings {
+		if latest.at.Sub(r.at) >= recentSpan {
+			split = r
+		}
+	}
+	if split.at.Sub(first.at) < shortestSpan {
+		return 0
+	}
+	earlier := split.rateSince(first)
+	recent := latest.rateSince(split)
+	if max(earlier, recent) > steadyFactor*min(earlier, recent) {
+		return 0
+	}
+	return latest.rateSince(first)
+}
+
+func (r reading) rateSince(earlier reading) float64 {
+	return float64(r.done-earlier.done) / r.at.Sub(earlier.at).Seconds()
 }
 
 // add records a reading of the progress. The series keeps readings that are at least readingEvery apart, and only as
 // many as it takes to reach back over rateWindow.
 func (s *series) add(r reading) {
 	if r.done > s.lastProgress.done {
+		if hasStoodStill := s.lastProgress.done == s.readings[0].done && len(s.readings) > 1; hasStoodStill {
+			s.readings = []reading{r} // the wait for the first bytes says nothing about the rate
+		}
 		s.lastProgress = r // the latest reading that shows progress
 	}
 	if r.at.Sub(s.readings[len(s.readings)-1].at) >= readingEvery {

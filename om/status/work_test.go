@@ -17,12 +17,19 @@ func TestMeterTellsProgressFromStandstill(t *testing.T) {
 		waitsFor, want string
 	}{
 		{0, 0, "", "0 B of 1000 B (0%), the rate is not known yet"},
+		{5, 50, "", "50 B of 1000 B (5%), the rate is not known yet"},
 		{10, 100, "", "100 B of 1000 B (10%), 10 B/s, about 90s left"},
 		{610, 100, "", "100 B of 1000 B (10%), no progress for 10m"},
 		{620, 100, "a spare disk", "100 B of 1000 B (10%), waits for a spare disk"},
 		{9000, 100, "", "100 B of 1000 B (10%), the rate is not known yet"},
+		{9005, 300, "", "300 B of 1000 B (30%), the rate is not known yet"},
 		{9010, 500, "", "500 B of 1000 B (50%), 40 B/s, about 13s left"},
 		{9020, 10, "", "10 B of 1000 B (1%), the rate is not known yet"}, // the next rebuild
+		{9050, 10, "", "10 B of 1000 B (1%), the rate is not known yet"},
+		{9060, 20, "", "20 B of 1000 B (2%), the rate is not known yet"}, // begins late
+		{9070, 120, "", "120 B of 1000 B (12%), the rate is not known yet"},
+		{9080, 220, "", "220 B of 1000 B (22%), 10 B/s, about 78s left"},
+		{9090, 720, "", "720 B of 1000 B (72%), the rate is not known yet"}, // and speeds up
 	} {
 		w := &ompb.Work{Kind: ompb.WorkRebuild, Done: uint64(step.done), Total: 1000, WaitsFor: step.waitsFor}
 		meter.Measure(time.Unix(step.second, 0), []*ompb.Work{w})

@@ -1109,7 +1109,8 @@ type Heartbeat struct {
 	Process  uint64 `protobuf:"varint,13,opt,name=process,proto3" json:"process,omitempty"`
 	Sequence uint64 `protobuf:"varint,14,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// Blocks were copied within the last minute, so unfinished orders only have to wait.
-	Copying bool `protobuf:"varint,170,opt,name=copying,proto3" json:"copying,omitempty"`
+	Copying     bool              `protobuf:"varint,170,opt,name=copying,proto3" json:"copying,omitempty"`
+	CopiedBytes map[uint64]uint64 `protobuf:"bytes,552,rep,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how far the running ReconcileContainer orders are, by container
 	// The last recovery of the metadata that this datanode follows. Together with cluster_id, it is
 	// the identity of the only oms that the datanode obeys.
 	Recovery uint64 `protobuf:"varint,130,opt,name=recovery,proto3" json:"recovery,omitempty"`
@@ -1266,6 +1267,13 @@ func (x *Heartbeat) GetCopying() bool {
 		return x.Copying
 	}
 	return false
+}
+
+func (x *Heartbeat) GetCopiedBytes() map[uint64]uint64 {
+	if x != nil {
+		return x.CopiedBytes
+	}
+	return nil
 }
 
 func (x *Heartbeat) GetRecovery() uint64 {
@@ -2427,7 +2435,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05shard\x18\t \x01(\rR\x05shard\x12\x1d\n" +
 	"\n" +
 	"dead_bytes\x18\n" +
-	" \x01(\x04R\tdeadBytes\"\x95\b\n" +
+	" \x01(\x04R\tdeadBytes\"\xa5\t\n" +
 	"\tHeartbeat\x12&\n" +
 	"\x04node\x18\x01 \x01(\v2\x12.ozone.common.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -2450,7 +2458,8 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"bad_blocks\x18\f \x03(\v2\x18.ozone.datanode.BadBlockR\tbadBlocks\x12\x18\n" +
 	"\aprocess\x18\r \x01(\x04R\aprocess\x12\x1a\n" +
 	"\bsequence\x18\x0e \x01(\x04R\bsequence\x12\x19\n" +
-	"\acopying\x18\xaa\x01 \x01(\bR\acopying\x12\x1b\n" +
+	"\acopying\x18\xaa\x01 \x01(\bR\acopying\x12N\n" +
+	"\fcopied_bytes\x18\xa8\x04 \x03(\v2*.ozone.datanode.Heartbeat.CopiedBytesEntryR\vcopiedBytes\x12\x1b\n" +
 	"\brecovery\x18\x82\x01 \x01(\x04R\brecovery\x12\x17\n" +
 	"\atime_ns\x18d \x01(\x03R\x06timeNs\x12\x18\n" +
 	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootId\x12\"\n" +
@@ -2463,7 +2472,10 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\rreported_term\x18\xb8\x01 \x01(\x04R\freportedTerm\x12&\n" +
 	"\x0eawaits_rebuild\x18\xb9\x01 \x01(\bR\rawaitsRebuild\x12$\n" +
 	"\rfeature_level\x18\xba\x01 \x01(\rR\ffeatureLevel\x12&\n" +
-	"\x0emetadata_bytes\x18\xa6\x04 \x01(\x04R\rmetadataBytes\"z\n" +
+	"\x0emetadata_bytes\x18\xa6\x04 \x01(\x04R\rmetadataBytes\x1a>\n" +
+	"\x10CopiedBytesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"z\n" +
 	"\fOrderFailure\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +
@@ -2564,7 +2576,7 @@ func file_dnpb_datanode_proto_rawDescGZIP() []byte {
 }
 
 var file_dnpb_datanode_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_dnpb_datanode_proto_goTypes = []any{
 	(ContainerState)(0),               // 0: ozone.datanode.ContainerState
 	(ListBlocksRequest_Inspection)(0), // 1: ozone.datanode.ListBlocksRequest.Inspection
@@ -2593,37 +2605,39 @@ var file_dnpb_datanode_proto_goTypes = []any{
 	(*DeleteBlocks)(nil),              // 24: ozone.datanode.DeleteBlocks
 	(*CloseContainer)(nil),            // 25: ozone.datanode.CloseContainer
 	(*MetadataBackup)(nil),            // 26: ozone.datanode.MetadataBackup
-	(*commonpb.BlockID)(nil),          // 27: ozone.common.BlockID
-	(*commonpb.Node)(nil),             // 28: ozone.common.Node
+	nil,                               // 27: ozone.datanode.Heartbeat.CopiedBytesEntry
+	(*commonpb.BlockID)(nil),          // 28: ozone.common.BlockID
+	(*commonpb.Node)(nil),             // 29: ozone.common.Node
 }
 var file_dnpb_datanode_proto_depIdxs = []int32{
-	27, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
-	27, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
+	28, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
+	28, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
 	1,  // 2: ozone.datanode.ListBlocksRequest.inspect:type_name -> ozone.datanode.ListBlocksRequest.Inspection
 	8,  // 3: ozone.datanode.ListBlocksResponse.blocks:type_name -> ozone.datanode.StoredBlock
 	0,  // 4: ozone.datanode.ContainerReport.state:type_name -> ozone.datanode.ContainerState
-	28, // 5: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
+	29, // 5: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
 	13, // 6: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
 	17, // 7: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
 	15, // 8: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
 	16, // 9: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
-	26, // 10: ozone.datanode.Heartbeat.backup:type_name -> ozone.datanode.MetadataBackup
-	13, // 11: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
-	27, // 12: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
-	21, // 13: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
-	19, // 14: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
-	27, // 15: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
-	24, // 16: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
-	25, // 17: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
-	22, // 18: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
-	23, // 19: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
-	28, // 20: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
-	27, // 21: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	27, // 10: ozone.datanode.Heartbeat.copied_bytes:type_name -> ozone.datanode.Heartbeat.CopiedBytesEntry
+	26, // 11: ozone.datanode.Heartbeat.backup:type_name -> ozone.datanode.MetadataBackup
+	13, // 12: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
+	28, // 13: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
+	21, // 14: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
+	19, // 15: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
+	28, // 16: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
+	24, // 17: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
+	25, // 18: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
+	22, // 19: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
+	23, // 20: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
+	29, // 21: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
+	28, // 22: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_dnpb_datanode_proto_init() }
@@ -2643,7 +2657,7 @@ func file_dnpb_datanode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dnpb_datanode_proto_rawDesc), len(file_dnpb_datanode_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
