@@ -72,7 +72,7 @@ func (s *Server) gatherFacts(ctx context.Context,
 		Containers:     repairs.ByHealth,
 		EnoughReported: repairs.LeaderReady, // the leader has heard from enough datanodes to judge containers
 		Encoding:       repairs.Encoding,
-		Balancing:      repairs.GetBalancer().GetRunning(),
+		Balancing:      leader.repair.IsMakingRoom(),
 	}
 
 	s.describeUploads(leader, probed.silentServers(), facts)

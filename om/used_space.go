@@ -61,5 +61,8 @@ func (s *Server) adviseIfFull(t *leaderState, err error) error {
 		return err
 	}
 	advice := space.AdviceForWriters(t.lastCheck.Load().GetDeletionsStopped())
+	if t.repair.IsMakingRoom() {
+		advice = status.AdviceWhileMoving + advice
+	}
 	return &ozerr.Error{Code: full.Code, Message: full.Message, Detail: advice, Err: err}
 }

@@ -5,6 +5,7 @@ package repair
 import (
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 )
@@ -56,16 +57,17 @@ func (s *survey) findingsWithDueWork(assessed *assessment) (findings []planner.F
 
 // dueDeletions returns the deletions of a container's surplus replicas and shards that have waited long enough.
 func (s *survey) dueDeletions(assessed *assessment, finding planner.Finding) (due []evaluation.Action) {
-	// DeleteGrace lets clients finish reading from the old replica.
-	//
-	// StaleAfter protects disks that were moved to a new datanode. For that long, the old datanode still looks healthy,
-	// so om counts the same replica twice and takes the real one for surplus.
-	minWait := max(s.cfg.DeleteGrace, s.cfg.StaleAfter)
-
 	for _, action := range finding.Verdict.Actions {
 		isDeletion := action.Kind == evaluation.Delete || action.Kind == evaluation.Discard
 		if !isDeletion {
 			continue
+		}
+		// StaleAfter protects disks that were moved to a new datanode. For that long, the old datanode still looks
+		// healthy, so om counts the same replica twice and takes the real one for surplus.
+		minWait := s.cfg.StaleAfter
+		if !s.isShortOfSpace(action.Node) {
+			// Let clients finish reading from the old replica. Otherwise they have to ask om for the new one.
+			minWait = max(minWait, s.cfg.DeleteGrace)
 		}
 		surplusSince := assessed.surplusSince[subjectOf(finding.Container.Info.Id, action)]
 		if s.at.Sub(surplusSince) >= minWait {
@@ -73,6 +75,11 @@ func (s *survey) dueDeletions(assessed *assessment, finding planner.Finding) (du
 		}
 	}
 	return due
+}
+
+// isShortOfSpace reports whether a datanode has passed the level BackfillFull.
+func (m *Manager) isShortOfSpace(node string) bool {
+	return m.view.Status(node).Space(m.cfg.MinFree).AvailableBefore(diskspace.BackfillFull) < 0
 }
 
 // findDamage describes the replicas and shards with reported bad blocks, so that the planner can repair them. obsolete

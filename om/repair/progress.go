@@ -1,4 +1,4 @@
-// What the check of the store needs to know about running repairs.
+// What the rest of om needs to know about running repairs.
 
 package repair
 
@@ -48,4 +48,17 @@ func (m *Manager) IsSettled() bool {
 		}
 	}
 	return len(m.running.badBlocks()) == 0
+}
+
+// IsMakingRoom reports whether data are moving to emptier datanodes. A move lasts until its old copy is deleted.
+func (m *Manager) IsMakingRoom() bool {
+	if m.stopped.Load() {
+		return false
+	}
+	for surplus := range m.lastAssessment.Load().surplusSince {
+		if m.isShortOfSpace(surplus.node) {
+			return true
+		}
+	}
+	return m.balancing() != nil
 }

@@ -76,3 +76,17 @@ func TestPendingDeletionIsWithdrawnAfterALoss(t *testing.T) {
 	surplus.power(true)
 	c.settle("none") // all members have the block again
 }
+
+func TestSurplusReplicaLeavesAFullDiskEarly(t *testing.T) {
+	c, surplus := withSurplusReplica(t, "none")
+	c.repl.cfg.DeleteGrace = time.Hour
+	c.pass(10 * time.Minute)
+	if surplus.replicas[1] == nil {
+		t.Fatal("a disk with free space has not kept the replica for its readers")
+	}
+	surplus.capacity = smallReserve
+	c.pass(time.Minute)
+	if surplus.replicas[1] != nil {
+		t.Fatal("a full disk keeps the replica")
+	}
+}

@@ -160,8 +160,7 @@ func (f *Facts) problemWithDetail(kind problems.Kind, detail string) *ompb.Probl
 func (f *Facts) storeFull(fullDisks []string, detail string) *ompb.Problem {
 	found := problems.Found{Kind: problems.StoreFull, Items: fullDisks, Detail: detail}
 	if f.Balancing {
-		found.AdviceBefore = "The balancer is moving data to emptier disks, which may free space within minutes. " +
-			"The rest applies if the store stays full. "
+		found.AdviceBefore = AdviceWhileMoving
 	}
 	return f.withRemedies(found)
 }

@@ -171,6 +171,10 @@ func remedyForDeadBytes(bytes uint64, deletionsStopped bool) remedy {
 // on the same disk.
 const adviceForOtherFiles = " Also check whether other programs fill the disks."
 
+// AdviceWhileMoving precedes the advice for a full store while Facts.Balancing holds.
+const AdviceWhileMoving = "The balancer is moving data to emptier disks, which may free space within minutes. " +
+	"The rest applies if the store stays full. "
+
 // AdviceForWriters says what will free space in a full store. Any writer gets the text, so it has no names or sizes.
 func (s Space) AdviceForWriters(deletionsStopped bool) string {
 	if remedies := s.remedies(deletionsStopped, false /* nameBuckets */); len(remedies) > 0 {
