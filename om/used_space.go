@@ -2,6 +2,7 @@ package om
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -10,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/status"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/usage"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // measuringRest is how many times as long as a measurement has taken its result is used. So neither polls of the status
@@ -61,7 +63,13 @@ func (s *Server) adviseIfFull(t *leaderState, err error) error {
 		return err
 	}
 	advice := space.AdviceForWriters(t.lastCheck.Load().GetDeletionsStopped())
-	if t.repair.IsMakingRoom() {
+	mayReturn := func(n *ompb.NodeInfo) bool {
+		isGivenUp := n.State() == ompb.Decommissioning || n.State() == ompb.Decommissioned
+		return !isGivenUp && n.Node.Id != ompb.BackupNode && status.IsAbsent(s.view.Status(n.Node.Id))
+	}
+	if slices.ContainsFunc(t.nodes.All(), mayReturn) {
+		advice = status.AdviceWhileAbsent
+	} else if t.repair.IsMakingRoom() {
 		advice = status.AdviceWhileMoving + advice
 	}
 	return &ozerr.Error{Code: full.Code, Message: full.Message, Detail: advice, Err: err}

@@ -66,6 +66,12 @@ func Catalogue() (all []Entry) {
 	return all
 }
 
+// orAbsentHardware returns some kinds, followed by those that take space away until a disk or a machine returns.
+func orAbsentHardware(first ...Kind) []Kind {
+	isGoneForGood := func(k Kind) bool { return k == DisksRebuilding }
+	return slices.Concat(first, slices.DeleteFunc(lostHardware(), isGoneForGood))
+}
+
 // lostHardware returns the kinds that put copies out of reach, followed by some others.
 func lostHardware(others ...Kind) []Kind {
 	lost := []Kind{

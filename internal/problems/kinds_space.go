@@ -45,7 +45,7 @@ var spaceEntries = [...]Entry{{
 	Meaning: "Uploads fail once the space that was already assigned to them is used. Objects can still be " +
 		"read.",
 	Advice: "Add disks, or delete objects. Also check whether other programs fill the disks.",
-	Causes: []Kind{MetadataDiskFull, NoSpaceForJournal, DisksWithoutInodes},
+	Causes: orAbsentHardware(MetadataDiskFull, NoSpaceForJournal, DisksWithoutInodes),
 }, {
 	Kind:     OMDisksFull,
 	Severity: Warning,
@@ -74,7 +74,7 @@ var spaceEntries = [...]Entry{{
 	Title:    "Space is running out",
 	Meaning:  "Little usable space is left, or the store will be full within two weeks.",
 	Advice:   "Add disks, or delete objects. Also check whether other programs fill the disks.",
-	Causes:   []Kind{MetadataDiskFull, StoreFull},
+	Causes:   orAbsentHardware(MetadataDiskFull, StoreFull),
 }, {
 	Kind:     HistoryHeld,
 	Severity: Warning,

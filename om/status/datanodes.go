@@ -3,10 +3,12 @@ package status
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -30,6 +32,18 @@ func isUp(n fleet.Status) bool { return n.Health == fleet.Healthy && !fleet.AllF
 
 // isOutOfReach reports whether the copies on a datanode cannot be read now.
 func (f *Facts) isOutOfReach(n fleet.Status) bool { return !isUp(n) || f.Silent[n.ID] }
+
+// IsAbsent reports whether a datanode or one of its disks does not work.
+func IsAbsent(n fleet.Status) bool {
+	return !isUp(n) || slices.ContainsFunc(n.Disks, (*dnpb.Disk).GetFailed)
+}
+
+// lacksHardware reports whether a disk or a machine is absent that the operator has not given up.
+func (f *Facts) lacksHardware() bool {
+	return slices.ContainsFunc(f.Datanodes, func(n fleet.Status) bool {
+		return !f.Leaving[n.ID] && (IsAbsent(n) || f.Silent[n.ID])
+	})
+}
 
 // nameOf returns the host of a datanode, its id for commands, and its folders if it has reported them.
 func nameOf(n fleet.Status) string {

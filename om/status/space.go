@@ -143,9 +143,9 @@ func undoWindow(f *Facts) *ompb.Problem {
 }
 
 // heldHistory reports the buckets whose history is kept although space is short. It stays quiet while deleted blocks
-// are about to free space anyway.
+// are about to free space anyway, or the return of a disk may.
 func heldHistory(f *Facts) *ompb.Problem {
-	if len(f.UndoHeld) == 0 || f.Freeing {
+	if len(f.UndoHeld) == 0 || f.Freeing || f.lacksHardware() {
 		return nil
 	}
 	purge := `"ozone sh bucket purge-history ` + f.UndoHeld[0] + `" frees the most space at once.`

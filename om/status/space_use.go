@@ -171,6 +171,10 @@ func remedyForDeadBytes(bytes uint64, deletionsStopped bool) remedy {
 // on the same disk.
 const adviceForOtherFiles = " Also check whether other programs fill the disks."
 
+// AdviceWhileAbsent replaces all advice to delete or purge while a disk or a machine is absent. Its return may end the
+// shortage, whereas a deletion is final.
+const AdviceWhileAbsent = "A disk or a machine is absent, and its space with it. Bring it back, or replace it."
+
 // AdviceWhileMoving precedes the advice for a full store while Facts.Balancing holds.
 const AdviceWhileMoving = "The balancer is moving data to emptier disks, which may free space within minutes. " +
 	"The rest applies if the store stays full. "
@@ -196,6 +200,12 @@ func (s Space) adviceForVersions() string {
 // withRemedies completes a problem about a lack of space. Around the standard advice for such a problem, it adds what
 // would help in this particular store.
 func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
+	if f.lacksHardware() {
+		problem := found.Problem()
+		problem.Action = AdviceWhileAbsent
+		return problem
+	}
+
 	// A full store normally evicts history to free space. Explain why that is not happening yet.
 	if f.OtherProgramTookSpace && f.HistoryBytes > 0 {
 		found.AdviceBefore += "Other programs use space on the disks, perhaps only briefly: remove files that " +

@@ -522,3 +522,18 @@ func TestLateJobWithoutAnErrorNamesACause(t *testing.T) {
 		t.Errorf("got %q, want a hint at a hanging target", got)
 	}
 }
+
+func TestAbsentDiskIsNoReasonToDelete(t *testing.T) {
+	f := healthy()
+	f.Usable.Free = 0
+	f.UndoHeld = []string{"/s3v/a"}
+	f.Datanodes[0].Health = fleet.Stale
+	for i, p := range Assess(f).Problems {
+		if i > 0 && p.Cause == "" {
+			t.Errorf("one fault gives a second problem: %v", p)
+		}
+		if strings.Contains(p.Action, "purge") || strings.Contains(p.Action, "delete objects") {
+			t.Errorf("harmful advice: %v", p)
+		}
+	}
+}
