@@ -158,16 +158,21 @@ func (s *Server) repairReplicas(ctx context.Context, t *leaderState) error {
 	return t.repair.Run(ctx, time.Now(), s.member.Clocks.Lag())
 }
 
+// needsFreedSpace reports whether repairs or uploads need the space of freed blocks now.
+func (s *Server) needsFreedSpace(t *leaderState) bool {
+	return t.repair.WaitsForSpace() || s.freeSpace().IsShort()
+}
+
 func (s *Server) deletionIsUrgent(time.Time) bool {
 	t := s.currentTerm()
-	return t != nil && t.blocks.SetShort(s.freeSpace().IsShort())
+	return t != nil && t.blocks.SetShort(s.needsFreedSpace(t))
 }
 
 func (s *Server) deleteFreed(ctx context.Context, t *leaderState) error {
 	if t.lastCheck.Load().GetDeletionsStopped() {
 		return nil
 	}
-	t.blocks.SetShort(s.freeSpace().IsShort())
+	t.blocks.SetShort(s.needsFreedSpace(t))
 	return t.blocks.DeleteFreed(ctx, time.Now(), s.member.Clocks.Lag())
 }
 

@@ -62,3 +62,6 @@ func (m *Manager) IsMakingRoom() bool {
 	}
 	return m.balancing() != nil
 }
+
+// WaitsForSpace reports whether a repair or a removal cannot finish for lack of space.
+func (m *Manager) WaitsForSpace() bool { return len(m.lastAssessment.Load().forecast.Waiting) > 0 }

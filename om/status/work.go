@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/mini-ozone/mini-ozone/om/repair"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -98,7 +100,7 @@ func (f *Facts) describeObstacle(b repair.Backlog) string {
 		return fmt.Sprintf("the %s to return, or to count as dead in %s", f.diskOrNode(), ompb.RoughDuration(soonest))
 	case repair.NoSpace:
 		if lacking := f.shortfalls(); len(lacking) > 0 {
-			return "free space: " + firstFew(lacking)
+			return "free space: " + firstFew(lacking) + f.historyInTheWay()
 		}
 		return "more working " + f.diskOrNode() + "s with free space"
 	case repair.AbsentMachine:
@@ -117,4 +119,21 @@ func (f *Facts) describeObstacle(b repair.Backlog) string {
 		return "a " + f.diskOrNode() + " with the missing data to return"
 	}
 	return ""
+}
+
+// historyInTheWay continues the words for work that lacks space, if the history holds a good part of it. The usable
+// space counts that history as free, but it yields only to uploads.
+func (f *Facts) historyInTheWay() string {
+	history := f.Space.remedyForHistory(f.Space.use().History, true /* nameBucket */)
+	var lacking uint64
+	for _, short := range f.Encoding.GetShortfalls() {
+		lacking += short.Bytes
+	}
+	if float64(history.bytes) <= worthFreeing*float64(lacking) {
+		return ""
+	}
+	if f.lacksHardware() {
+		history.action = "keep them, and first bring back, replace or remove the absent " + f.diskOrNode() + "."
+	}
+	return ". " + history.sentence(humanize.IBytes(history.bytes))
 }

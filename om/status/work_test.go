@@ -1,6 +1,7 @@
 package status
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -59,6 +60,21 @@ func TestRestoreSaysWhatItWaitsFor(t *testing.T) {
 		f.Backup.Trouble = trouble
 		if got := f.work()[0].Summary(); got != "100 B of 400 B (25%), waits for "+want {
 			t.Errorf("got %q, want it to wait for %q", got, want)
+		}
+	}
+}
+
+func TestRepairNamesTheHistoryInItsWay(t *testing.T) {
+	f := healthy()
+	f.Space.Buckets = []*ompb.BucketSpace{{Path: "/s3v/a", History: 300}}
+	f.Space.Datanodes.LiveBytes = 300
+	f.Encoding = &ompb.EncodingReport{Shortfalls: []*ompb.Shortfall{{Node: "2", Bytes: 200}}}
+	f.Datanodes[0].Health = fleet.Dead
+	for _, isRemoved := range []bool{false, true} {
+		f.Leaving = map[string]bool{"1": isRemoved}
+		got := f.describeObstacle(repair.Backlog{Obstacle: repair.NoSpace})
+		if !strings.Contains(got, "take 300 B") || strings.Contains(got, "purge-history /s3v/a") != isRemoved {
+			t.Errorf("the dead disk is removed: %v; got %q", isRemoved, got)
 		}
 	}
 }
