@@ -98,7 +98,7 @@ func nameDisks(work *ompb.Work, status disks.Status) {
 		}
 	}
 	for _, removed := range status.Former {
-		showAs(removed.Nodes, removed.Path)
+		showAs(removed.Nodes, "the former "+removed.Path) // a new disk may have that path now
 	}
 	for _, disk := range status.Disks {
 		showAs(disk.Nodes, disk.Path)

@@ -10,16 +10,23 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // work returns the unfinished work, without rates. A Meter adds them.
 func (f *Facts) work() []*ompb.Work {
+	rebuild := cmp.Or(f.backlogWork(ompb.WorkRebuild), f.comingRebuild())
+	removal := f.backlogWork(ompb.WorkRemoval)
+	isBeingEmptied := func(n fleet.Status) bool { return removal.GetSubjects()[n.ID] != "" && !f.isOutOfReach(n) }
+	if rebuild != nil && !slices.ContainsFunc(f.Datanodes, isBeingEmptied) {
+		removal = nil // the disk is gone, as after a swap, so this is the same work as the rebuild
+	}
 	all := []*ompb.Work{
 		f.restoreWork(),
-		cmp.Or(f.backlogWork(ompb.WorkRebuild), f.comingRebuild()),
-		f.backlogWork(ompb.WorkRemoval),
+		rebuild,
+		removal,
 		f.backlogWork(ompb.WorkConversion),
 	}
 	return append(slices.DeleteFunc(all, func(w *ompb.Work) bool { return w == nil }), f.Resyncs...)
@@ -97,6 +104,10 @@ func (f *Facts) describeObstacle(b repair.Backlog) string {
 		return `the command "ozone admin replicationmanager start"`
 	case repair.NotDeadYet:
 		soonest := slices.Min(slices.Collect(maps.Values(f.UntilRebuild)))
+		mayReturn := func(id string) bool { return !f.Leaving[id] }
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(f.UntilRebuild)), mayReturn) {
+			return fmt.Sprintf("the old %s to count as dead in %s", f.diskOrNode(), ompb.RoughDuration(soonest))
+		}
 		return fmt.Sprintf("the %s to return, or to count as dead in %s", f.diskOrNode(), ompb.RoughDuration(soonest))
 	case repair.NoSpace:
 		if lacking := f.shortfalls(); len(lacking) > 0 {

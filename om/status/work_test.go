@@ -78,3 +78,14 @@ func TestRepairNamesTheHistoryInItsWay(t *testing.T) {
 		}
 	}
 }
+
+func TestSwappedDiskIsNeitherRemovedNorAwaited(t *testing.T) {
+	f := healthy()
+	f.Datanodes[0].Health = fleet.Stale
+	f.Leaving = map[string]bool{"1": true}
+	f.UntilRebuild = map[string]time.Duration{"1": time.Minute}
+	f.Backlogs = map[string]repair.Backlog{ompb.WorkRemoval: {Nodes: f.Leaving, Obstacle: repair.NotDeadYet}}
+	if got := f.work(); len(got) != 1 || got[0].WaitsFor != "the old datanode to count as dead in 60s" {
+		t.Errorf("got %v, want only the coming rebuild", got)
+	}
+}
