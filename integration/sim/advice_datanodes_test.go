@@ -80,6 +80,16 @@ func (f firewall) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return f.Network.Dial(ctx, address)
 }
 
+func TestAdviceForADiskThatAnotherProgramHasFilled(t *testing.T) {
+	withSite(t, 3, func(c *cluster) {
+		c.start("dn4")
+		d := c.disks["dn1"]
+		d.leaveFree(0)
+		c.put("late")
+		c.cure(advice.Quotes{"disks-full": "Free space on these disks"}, d.heal)
+	})
+}
+
 func TestAdviceForTheDisksOfADatanode(t *testing.T) {
 	withSite(t, 3, func(c *cluster) {
 		d := c.disks["dn1"]

@@ -193,7 +193,7 @@ var hardwareEntries = [...]Entry{{
 		"compared the copies yet.",
 	Advice: `Wait, and ask "ozone admin ok-to-stop" before you take anything away. Missing copies are made ` +
 		"without a command.",
-	Causes: lostHardware(MetadataDiskFull, StoreFull, UnderReplicated, DisksSlow, OMsDown),
+	Causes: lostHardware(MetadataDiskFull, StoreFull, DisksFull, UnderReplicated, DisksSlow, OMsDown),
 }, {
 	Kind:     JournalCopying,
 	Severity: Warning,

@@ -8,6 +8,7 @@ const (
 	NoSpaceForJournal  Kind = "no-room-for-journal"
 	StoreFull          Kind = "store-full"
 	OMDisksFull        Kind = "om-disks-full"
+	DisksFull          Kind = "disks-full"
 	DisksWithoutInodes Kind = "disks-without-room"
 	WritesWaitForSpace Kind = "writes-wait-for-space"
 	LowSpace           Kind = "low-space"
@@ -54,6 +55,14 @@ var spaceEntries = [...]Entry{{
 	Meaning:  "It leaves leadership to the others, and exits when it cannot write.",
 	Advice:   "Free space on this disk.",
 	Causes:   []Kind{StoreFull},
+}, {
+	Kind:     DisksFull,
+	Severity: Warning,
+	Counts:   "disk",
+	Title:    "without free space",
+	Meaning:  "A full disk cannot close its containers, and copies are only compared after that.",
+	Advice:   "Free space on these disks: look for files of other programs.",
+	Causes:   []Kind{MetadataDiskFull, StoreFull},
 }, {
 	Kind:     DisksWithoutInodes,
 	Severity: Warning,

@@ -36,31 +36,24 @@ func unconfirmedCopies(f *Facts) *ompb.Problem {
 	found := problems.Found{Kind: problems.CopiesUnconfirmed}
 
 	// Datanodes that do not answer are reported as a problem of their own, so do not list them a second time.
-	if silentDatanodes(f) != nil {
-		return found.Problem()
-	}
-	// Other servers, such as oms, may have failed to answer too.
-	if silentServers := f.Safety.Silent; len(silentServers) > 0 {
-		found.Items = silentServers
-		return found.Problem()
-	}
-
-	if fullDisks := f.disksWithoutFreeSpace(); len(fullDisks) > 0 {
-		found.Items = fullDisks
-		found.Detail = "A full disk cannot close its containers, and copies are only compared after that."
-		found.AdviceAfter = "If the warning stays, free space on these disks."
+	if silentDatanodes(f) == nil {
+		found.Items = f.Safety.Silent // other servers, such as oms
 	}
 	return found.Problem()
 }
 
-// disksWithoutFreeSpace describes the disks of the working datanodes that have no space left at all.
-func (f *Facts) disksWithoutFreeSpace() (disks []string) {
+// disksWithoutFreeSpace reports the disks that have no space left at all, if that leaves copies in doubt.
+func disksWithoutFreeSpace(f *Facts) *ompb.Problem {
+	if unconfirmedCopies(f) == nil || len(f.Safety.Silent) > 0 {
+		return nil
+	}
+	var disks []string
 	for _, n := range f.working() {
 		if n.Remaining == 0 {
 			disks = append(disks, workingDisks(n)...)
 		}
 	}
-	return disks
+	return problems.DisksFull.Of(disks...)
 }
 
 // laggingOMs reports that some oms answer, but have fallen too far behind to stand in for another om.

@@ -145,7 +145,7 @@ func (f *Facts) findProblems() []*ompb.Problem {
 		missingObjects, missingPastVersions, lackingKeys,
 		unreadableContainers, contradictedBlocks, failedCheck, massChanges, uploadProblem,
 		deadMachines, unlessMultiDisk(deadDatanodes),
-		unlessMultiDisk(failedDisks), unlessMultiDisk(unresponsiveDisks), fullDisks,
+		unlessMultiDisk(failedDisks), unlessMultiDisk(unresponsiveDisks), fullDisks, disksWithoutFreeSpace,
 		underReplicated, unconfirmedCopies, silentDatanodes, containersAwaitingSpace, badlySpreadContainers,
 		unlessMultiDisk(unreachableOMs), unlessMultiDisk(laggingOMs), foreignOMs, forgottenOMs,
 		foreignDatanodes, unadoptedDatanodes,

@@ -537,3 +537,12 @@ func TestAbsentDiskIsNoReasonToDelete(t *testing.T) {
 		}
 	}
 }
+
+func TestFilledDiskIsTheCauseOfDoubts(t *testing.T) {
+	f := healthy()
+	f.Datanodes[0].Remaining = 0
+	f.Safety = &ompb.Safety{UnconfirmedContainers: 2}
+	if got := Assess(f).Problems; len(got) != 2 || got[1].Cause != "disks-full" {
+		t.Errorf("got %v, want the full disk and its consequence", got)
+	}
+}
