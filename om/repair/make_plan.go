@@ -8,6 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/repair/planner"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // plan is what a round is going to do. Making a plan changes nothing, so a dry run can show it.
@@ -44,9 +45,14 @@ func (s *survey) makePlan(assessed *assessment, balancer *balancer, ignoreLimits
 // findingsWithDueWork returns the containers that need work, each with the deletions and the check that are due now.
 // The planner cannot work those out for itself, because it has no clock and no memory.
 func (s *survey) findingsWithDueWork(assessed *assessment) (findings []planner.Finding) {
+	// A write that would pass BackfillFull waits for the deletions on its datanode, so those must not linger.
+	var largestWrite uint64
+	for _, finding := range assessed.work {
+		largestWrite = max(largestWrite, finding.Container.ShardBytes(ompb.Scheme{}))
+	}
 	for _, finding := range assessed.work {
 		id := finding.Container.Info.Id
-		finding.Deletions = s.dueDeletions(assessed, finding)
+		finding.Deletions = s.dueDeletions(assessed, finding, largestWrite)
 		if assessed.toCheck[id] {
 			finding.Check = s.damage.pendingCheck(id)
 		}
@@ -56,7 +62,8 @@ func (s *survey) findingsWithDueWork(assessed *assessment) (findings []planner.F
 }
 
 // dueDeletions returns the deletions of a container's surplus replicas and shards that have waited long enough.
-func (s *survey) dueDeletions(assessed *assessment, finding planner.Finding) (due []evaluation.Action) {
+func (s *survey) dueDeletions(assessed *assessment, finding planner.Finding,
+	largestWrite uint64) (due []evaluation.Action) {
 	for _, action := range finding.Verdict.Actions {
 		isDeletion := action.Kind == evaluation.Delete || action.Kind == evaluation.Discard
 		if !isDeletion {
@@ -65,7 +72,7 @@ func (s *survey) dueDeletions(assessed *assessment, finding planner.Finding) (du
 		// StaleAfter protects disks that were moved to a new datanode. For that long, the old datanode still looks
 		// healthy, so om counts the same replica twice and takes the real one for surplus.
 		minWait := s.cfg.StaleAfter
-		if !s.isShortOfSpace(action.Node) {
+		if !s.isShortOfSpace(action.Node, largestWrite) {
 			// Let clients finish reading from the old replica. Otherwise they have to ask om for the new one.
 			minWait = max(minWait, s.cfg.DeleteGrace)
 		}
@@ -77,9 +84,9 @@ func (s *survey) dueDeletions(assessed *assessment, finding planner.Finding) (du
 	return due
 }
 
-// isShortOfSpace reports whether a datanode has passed the level BackfillFull.
-func (m *Manager) isShortOfSpace(node string) bool {
-	return m.view.Status(node).Space(m.cfg.MinFree).AvailableBefore(diskspace.BackfillFull) < 0
+// isShortOfSpace reports whether a datanode would be beyond the level BackfillFull with some more bytes.
+func (m *Manager) isShortOfSpace(node string, more uint64) bool {
+	return m.view.Status(node).Space(m.cfg.MinFree).AvailableBefore(diskspace.BackfillFull) < int64(more)
 }
 
 // findDamage describes the replicas and shards with reported bad blocks, so that the planner can repair them. obsolete

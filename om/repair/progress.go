@@ -56,7 +56,7 @@ func (m *Manager) IsMakingRoom() bool {
 		return false
 	}
 	for surplus := range m.lastAssessment.Load().surplusSince {
-		if m.isShortOfSpace(surplus.node) {
+		if m.isShortOfSpace(surplus.node, 0) {
 			return true
 		}
 	}
