@@ -119,7 +119,9 @@ func (s *fillSimulation) bytesPerStep(chosen []Candidate) uint64 {
 
 	// Write only a small part of a disk, so that the other datanodes get their turn.
 	for _, datanode := range chosen {
-		step := uint64(s.stepFraction*float64(datanode.Capacity)) + 1 // never 0, so that the simulation ends
+		// If a disk has shrunk, the space that other programs may give back can be far more than its capacity.
+		size := max(datanode.Capacity, datanode.Remaining)
+		step := uint64(s.stepFraction*float64(size)) + 1 // never 0, so that the simulation ends
 		bytes = min(bytes, step)
 	}
 	return bytes
