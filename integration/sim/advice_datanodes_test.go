@@ -82,11 +82,13 @@ func (f firewall) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 func TestAdviceForADiskThatAnotherProgramHasFilled(t *testing.T) {
 	withSite(t, 3, func(c *cluster) {
-		c.start("dn4")
 		d := c.disks["dn1"]
 		d.leaveFree(0)
-		c.put("late")
-		c.cure(advice.Quotes{"disks-full": "Free space on these disks"}, d.heal)
+		d.files.SetCapacity(1) // the other program also takes whatever the datanode frees
+		data := strings.NewReader(strings.Repeat("x", 1<<20))
+		// The write to dn1 fails, whether or not the upload does.
+		_, _ = c.admin.PutObject(c.ctx(), client.KeyRef{BucketRef: bucket, Key: "late"}, data, client.PutOptions{})
+		c.follow(advice.Quotes{"disks-full": "Free space on these disks"}, d.heal)
 	})
 }
 
