@@ -190,6 +190,7 @@ func (d *disk) takeSpace(size int64, work diskspace.Work) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.usage.Free -= min(d.usage.Free, uint64(size))
+	d.Limit.NoteWrite(uint64(size))
 	// A running statfs query will overwrite d.usage with a result that may predate our write. Have it subtract these
 	// bytes as well.
 	if d.query != nil {

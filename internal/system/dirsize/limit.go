@@ -2,6 +2,7 @@ package dirsize
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,6 +17,7 @@ const (
 type Limit struct {
 	dir      string
 	capacity uint64
+	written  atomic.Uint64 // since the last measurement began
 
 	mu         sync.Mutex
 	used       uint64 // by the folder, as last measured
@@ -31,6 +33,14 @@ func NewLimit(dir string, capacity uint64) *Limit {
 	return &Limit{dir: dir, capacity: capacity}
 }
 
+// NoteWrite counts bytes that are being written to the folder. The file system's figure may hide them: Btrfs, for one,
+// gives back the space of earlier deletions at any time.
+func (l *Limit) NoteWrite(bytes uint64) {
+	if l != nil {
+		l.written.Add(bytes)
+	}
+}
+
 // Apply takes the present size and free space of the file system, and returns those that the store must go by.
 func (l *Limit) Apply(realCapacity, realFree uint64) (capacity, free uint64) {
 	if l == nil {
@@ -39,11 +49,13 @@ func (l *Limit) Apply(realCapacity, realFree uint64) (capacity, free uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if began := time.Now(); !began.Before(l.validUntil) {
+		l.written.Store(0)
 		l.used = Of(l.dir)
 		l.freeThen = realFree
 		l.validUntil = time.Now().Add(min(pauseFactor*time.Since(began), longestPause))
 	}
 	// Until the next measurement, assume that the store has written whatever the file system has lost.
-	used := l.used + l.freeThen - min(l.freeThen, realFree)
+	lost := l.freeThen - min(l.freeThen, realFree)
+	used := l.used + max(lost, l.written.Load())
 	return min(realCapacity, l.capacity), min(realFree, l.capacity-min(l.capacity, used))
 }

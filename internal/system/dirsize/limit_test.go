@@ -31,4 +31,8 @@ func TestLimit(t *testing.T) {
 	if _, free := limit.Apply(disk, 470); free != 70 {
 		t.Errorf("after a write between two measurements: got %d bytes free, want 70", free)
 	}
+	limit.NoteWrite(60)
+	if _, free := limit.Apply(disk, 900); free != 40 {
+		t.Errorf("after a write that freed space hides: got %d bytes free, want 40", free)
+	}
 }
