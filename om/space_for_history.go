@@ -45,19 +45,21 @@ func (s *Server) freeSpace() (result history.Space) {
 	return result
 }
 
-// datanodesInService returns the state of the datanodes that are in service and not dead, unless one of them has not
+// datanodesInService returns the state of the datanodes that are in service and answer, unless one of them has not
 // sent a heartbeat yet. anyIsAbsent says that their figures lack a disk which has not been removed for good.
 func (s *Server) datanodesInService(leader *leaderState) (nodes []fleet.Status, anyIsAbsent, allHaveReported bool) {
 	for _, info := range leader.nodes.All() {
 		node := s.view.Status(info.Node.Id)
 		anyIsAbsent = anyIsAbsent || node.LacksDisk(info.State())
-		if node.Health == fleet.Dead || info.State() != ompb.InService {
+		if info.State() != ompb.InService {
 			continue
 		}
-		if node.Seen.IsZero() {
+		if node.Seen.IsZero() && node.Health != fleet.Dead {
 			return nil, false, false
 		}
-		nodes = append(nodes, node)
+		if node.Health == fleet.Healthy {
+			nodes = append(nodes, node)
+		}
 	}
 	return nodes, anyIsAbsent, true
 }
@@ -120,7 +122,8 @@ func (s *Server) expectedSpace(leader *leaderState, arrivalIndex uint64) uint64 
 		// too long to wait.
 		return 0
 	}
-	if measured.Free == 0 && !isEvictionDone {
+	mayEvictMore := !isEvictionDone || (measured.WriterWaits && s.history.Evictable() > 0)
+	if measured.Free == 0 && mayEvictMore {
 		// With no space left at all, the eviction will free what it can. Nobody knows yet how much that is, so keep the
 		// writer waiting with the highest possible figure.
 		return measured.Capacity

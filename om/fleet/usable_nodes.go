@@ -50,7 +50,7 @@ func (s Status) LacksDisk(state ompb.NodeState) bool {
 	if state != ompb.InService {
 		return state != ompb.Decommissioned
 	}
-	return s.Health == Dead || slices.ContainsFunc(s.Disks, func(d *dnpb.Disk) bool {
+	return s.Health != Healthy || slices.ContainsFunc(s.Disks, func(d *dnpb.Disk) bool {
 		return d.Capacity == 0 || AllFailed([]*dnpb.Disk{d})
 	})
 }

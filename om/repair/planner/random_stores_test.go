@@ -126,6 +126,7 @@ func (s *store) checkAbsenceEvictsNothing() {
 	evicted := func() uint64 {
 		anyIsAbsent := slices.ContainsFunc(s.disks, func(d *disk) bool {
 			status := d.status()
+			status.Health = fleet.Healthy
 			if d.dead {
 				status.Health = fleet.Dead
 			}
