@@ -41,6 +41,12 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	}
 
 	response := status.Assess(facts)
+	for _, p := range response.Problems {
+		switch problems.Kind(p.Kind) {
+		case problems.MetadataDiskFull, problems.StoreFull, problems.LowSpace, problems.TooFewMetadataBackups:
+			p.Action = s.adviceForCapacity() + p.Action
+		}
+	}
 	response.Notes = append(status.Limits(facts.Datanodes, facts.Gateways), s.keyNotes(leader)...)
 	response.Notes = append(response.Notes, status.OutOfService(facts)...)
 	response.History = s.growth.Samples(shownSamples) // the used space over time, for charts

@@ -62,7 +62,7 @@ func (s *Server) adviseIfFull(t *leaderState, err error) error {
 	if measureErr != nil {
 		return err
 	}
-	advice := space.AdviceForWriters(t.lastCheck.Load().GetDeletionsStopped())
+	advice := s.adviceForCapacity() + space.AdviceForWriters(t.lastCheck.Load().GetDeletionsStopped())
 	mayReturn := func(n *ompb.NodeInfo) bool {
 		isGivenUp := n.State() == ompb.Decommissioning || n.State() == ompb.Decommissioned
 		return !isGivenUp && n.Node.Id != ompb.BackupNode && status.IsAbsent(s.view.Status(n.Node.Id))
@@ -73,4 +73,12 @@ func (s *Server) adviseIfFull(t *leaderState, err error) error {
 		advice = status.AdviceWhileMoving + advice
 	}
 	return &ozerr.Error{Code: full.Code, Message: full.Message, Detail: advice, Err: err}
+}
+
+// adviceForCapacity precedes the advice for a lack of space. Larger disks do not help a store that a setting limits.
+func (s *Server) adviceForCapacity() string {
+	if s.cfg.DiskLimit == nil {
+		return ""
+	}
+	return "If the disk has more space than mini.disk.capacity allows, raise that setting. "
 }
