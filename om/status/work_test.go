@@ -24,7 +24,7 @@ func TestMeterTellsProgressFromStandstill(t *testing.T) {
 		{620, 100, "a spare disk", "100 B of 1000 B (10%), waits for a spare disk"},
 		{9000, 100, "", "100 B of 1000 B (10%), the rate is not known yet"},
 		{9005, 300, "", "300 B of 1000 B (30%), the rate is not known yet"},
-		{9010, 500, "", "500 B of 1000 B (50%), 40 B/s, about 13s left"},
+		{9010, 500, "", "500 B of 1000 B (50%), 40 B/s, less than a minute left"},
 		{9020, 10, "", "10 B of 1000 B (1%), the rate is not known yet"}, // the next rebuild
 		{9050, 10, "", "10 B of 1000 B (1%), the rate is not known yet"},
 		{9060, 20, "", "20 B of 1000 B (2%), the rate is not known yet"}, // begins late

@@ -83,6 +83,8 @@ func (x *Work) Summary() string {
 		state = "waits for " + x.WaitsFor
 	case x.StalledNs > 0:
 		state = "no progress for " + RoughDuration(time.Duration(x.StalledNs))
+	case x.TimeLeft() > 0 && x.TimeLeft() < 30*time.Second: // the pauses between orders outweigh so short a time
+		state = rate + "/s, less than a minute left"
 	case x.TimeLeft() > 0:
 		state = fmt.Sprintf("%s/s, about %s left", rate, RoughDuration(x.TimeLeft()))
 	}
