@@ -48,14 +48,17 @@ func (l *Limit) Apply(realCapacity, realFree uint64) (capacity, free uint64) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if began := time.Now(); !began.Before(l.validUntil) {
+	// A change of the file system may come from another server of the store, or from any other program. Only a new
+	// measurement can tell.
+	change := max(l.freeThen, realFree) - min(l.freeThen, realFree)
+	left := l.capacity - min(l.capacity, l.used)
+	mayMatter := change > max(left/8, 1<<20)
+	if began := time.Now(); mayMatter || !began.Before(l.validUntil) {
 		l.written.Store(0)
 		l.used = Of(l.dir)
 		l.freeThen = realFree
 		l.validUntil = time.Now().Add(min(pauseFactor*time.Since(began), longestPause))
 	}
-	// Until the next measurement, assume that the store has written whatever the file system has lost.
-	lost := l.freeThen - min(l.freeThen, realFree)
-	used := l.used + max(lost, l.written.Load())
+	used := l.used + l.written.Load()
 	return min(realCapacity, l.capacity), min(realFree, l.capacity-min(l.capacity, used))
 }

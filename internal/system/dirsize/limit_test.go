@@ -28,11 +28,17 @@ func TestLimit(t *testing.T) {
 	limit := NewLimit(dir, used+100)
 	limit.Apply(disk, 500)
 	limit.validUntil = time.Now().Add(time.Hour)
-	if _, free := limit.Apply(disk, 470); free != 70 {
-		t.Errorf("after a write between two measurements: got %d bytes free, want 70", free)
+	if _, free := limit.Apply(disk, 470); free != 100 {
+		t.Errorf("after another program's write: got %d bytes free, want 100", free)
 	}
 	limit.NoteWrite(60)
 	if _, free := limit.Apply(disk, 900); free != 40 {
 		t.Errorf("after a write that freed space hides: got %d bytes free, want 40", free)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "neighbour"), make([]byte, 2<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, free := limit.Apply(disk, disk/2); free != 0 {
+		t.Errorf("after another server's write: got %d bytes free, want 0", free)
 	}
 }
