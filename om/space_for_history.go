@@ -40,8 +40,8 @@ func (s *Server) freeSpace() (result history.Space) {
 		return result // partial figures would mislead, because the datanodes that have reported may be the full ones
 	}
 	s.addDatanodeSpace(&result, leader, nodes)
-	result.BeforeAbsence = s.absences.Note(time.Now(), result.History, anyIsAbsent)
 	result.WriterWaits = leader.blocks.WriterHasWaited()
+	result.BeforeAbsence = s.absences.Note(time.Now(), result, anyIsAbsent)
 	return result
 }
 

@@ -22,13 +22,16 @@ type Absences struct {
 }
 
 // Note takes a measurement of the disks that work now, and returns the value for Space.BeforeAbsence.
-func (a *Absences) Note(now time.Time, working diskspace.History, anyIsAbsent bool) *diskspace.History {
+func (a *Absences) Note(now time.Time, working Space, anyIsAbsent bool) *diskspace.History {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if anyIsAbsent {
 		a.lastAbsent = now
 	} else {
-		a.whole = working
+		a.whole = working.History
+		if working.WriterWaits { // even all disks are not enough, so waiting longer would only stall the writers
+			a.lastAbsent = time.Time{}
+		}
 	}
 	if now.Sub(a.lastAbsent) >= absenceLingers {
 		return nil

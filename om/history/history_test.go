@@ -621,9 +621,9 @@ func TestAbsentDiskEvictsOnlyForAWaitingWriter(t *testing.T) {
 	now := time.Now()
 	r.churn("one", 10)
 	r.space.Capacity = 4000
-	absences.Note(now, r.space.History, false)
+	absences.Note(now, r.space, false)
 	r.space.Capacity = 2000
-	r.space.BeforeAbsence = absences.Note(now, r.space.History, true)
+	r.space.BeforeAbsence = absences.Note(now, r.space, true)
 	arrival := r.node.Applied()
 	r.wantPast("with half the size and nothing free", 10, 0)
 	if r.HasExamined(arrival) {
@@ -637,8 +637,12 @@ func TestAbsentDiskEvictsOnlyForAWaitingWriter(t *testing.T) {
 	r.space.WriterWaits = false
 	r.churn("one", 10)
 	r.wantPast("beyond the budget of the whole store", 11, 0)
-	if before := absences.Note(now.Add(absenceLingers), r.space.History, false); before != nil {
+	if before := absences.Note(now.Add(absenceLingers), r.space, false); before != nil {
 		t.Error("the absence does not end")
+	}
+	r.space.WriterWaits = true
+	if before := absences.Note(now, r.space, false); before != nil {
+		t.Error("a writer that waits for all disks does not end the absence")
 	}
 }
 

@@ -135,7 +135,7 @@ func (s *store) checkAbsenceEvictsNothing() {
 		usable := s.usable()
 		space := history.Space{Free: usable.Free}
 		space.Capacity = usable.Capacity
-		space.BeforeAbsence = absences.Note(time.Now(), space.History, anyIsAbsent)
+		space.BeforeAbsence = absences.Note(time.Now(), space, anyIsAbsent)
 		return max(space.ExcessBytes(historyBytes), historyBytes-min(historyBytes, space.StoreBudget()))
 	}
 	before := evicted()
