@@ -90,7 +90,18 @@ func TestEventsAreBounded(t *testing.T) {
 	up.Store(false)
 	c.Events.Targets = append(c.Events.Targets, "gone=webhook:"+hook.URL)
 	s = openServer(t, c)
-	status.Follow(t, advice.Quotes{"delivery-failing": "Bring the target back"}, func() { up.Store(true) })
+	status.Follow(t, advice.Quotes{"delivery-failing": "Bring the target back"}, func() {
+		up.Store(true)
+	})
+
+	up.Store(false)
+	put(35, 36)
+	status.Follow(t, advice.Quotes{"delivery-failing": "NAME=file:"}, func() {
+		closeServer(t, s)
+		c.Events.Targets = []string{"hook=file:" + t.TempDir() + "/events", "gone=file:" + t.TempDir() + "/events"}
+		s = openServer(t, c)
+		until(t, nil, "the events of retired targets", func() bool { return len(waiting("hook"))+len(waiting("gone")) == 0 })
+	})
 }
 
 // eventsWaiting returns the metric of the events that wait for a target, -1 if there is none.

@@ -15,7 +15,8 @@ var deliveryEntries = [...]Entry{{
 	Meaning: "The store keeps trying. It drops events beyond mini.om.notification.backlog, and access logs after " +
 		"an hour.",
 	Advice: "Bring the target back, or correct mini.om.notification.targets or the logging configuration of the " +
-		"bucket. What waits is then delivered within a minute.",
+		"bucket. What waits is then delivered within a minute. To retire a target, start once with " +
+		"NAME=file:/tmp/events in its place.",
 	Causes: []Kind{StoreFull},
 }, {
 	Kind:     RecordsDropped,
