@@ -46,6 +46,9 @@ func (h History) KeptFreeOfOriginals() uint64 {
 	return wanted
 }
 
+// MostEvictedInVain returns how much is evicted while a disk is absent, if that brings no usable space.
+func (h History) MostEvictedInVain() uint64 { return 2*h.KeptFree() + h.Margin }
+
 // Turnover returns how much must have been evicted from a bucket before its young originals yield to the speed of
 // writers. Ransomware that overwrites each object once or twice stays below that.
 func (h History) Turnover() uint64 { return h.Capacity }

@@ -114,6 +114,7 @@ func (s *Service) evictPage(ctx context.Context, round roundState, bkt *bucket, 
 		return nil, err
 	}
 
+	s.freedInVain += dropped.GetFreedBytes()
 	progress := s.evictionProgressOf(bkt)
 	progress.freedBytes += dropped.GetFreedBytes()
 	progress.resume[sc] = dropped.GetNext()

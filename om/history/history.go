@@ -73,6 +73,7 @@ type Service struct {
 	skipsPerRound   int                          // of the last round, see bucketsPerSkip
 	intervalsToSkip int                          // intervals until the next round
 	evictions       map[uint64]*evictionProgress // by bucket
+	freedInVain     uint64                       // see Space
 	evictionLog     evictionLog
 	finishedPlan    atomic.Pointer[plan]   // the last one that has left nothing to evict
 	cachedPastBytes atomic.Pointer[uint64] // see PastBytes
@@ -227,6 +228,10 @@ func (s *Service) beginRound(ctx context.Context) (round roundState, err error) 
 	}
 	round.space = s.freeSpace()
 	round.space.isThrowaway = s.cfg.YoungIsThrowaway
+	if round.space.Free > 0 || round.space.BeforeAbsence == nil {
+		s.freedInVain = 0
+	}
+	round.space.freedInVain = s.freedInVain
 	s.updateBucketStatistics(round.buckets)
 
 	// A quota takes several lookups, and makes no difference to a negligible history, which most buckets have.

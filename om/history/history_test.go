@@ -668,3 +668,20 @@ func TestEvictionsAreSummedUpInTheLog(t *testing.T) {
 		}
 	}
 }
+
+func TestFutileEvictionEndsWhileADiskIsAbsent(t *testing.T) {
+	r := newRig(t)
+	r.Service.freeSpace = func() Space { return r.space } // the freed blocks were on disks that are not full
+	r.churn("one", 10)
+	r.space.Capacity = 4000
+	r.space.BeforeAbsence = new(r.space.History)
+	r.space.Capacity = 1000
+	r.space.WriterWaits = true
+	arrival := r.node.Applied()
+	r.wantPast("if no space arrives", 7, 0)
+	if !r.HasExamined(arrival) {
+		t.Error("the writer would wait for ever")
+	}
+	r.space.BeforeAbsence = nil
+	r.wantPast("once the disk is removed", 0, 0)
+}

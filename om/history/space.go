@@ -26,7 +26,8 @@ type Space struct {
 	BeforeAbsence *diskspace.History
 	WriterWaits   bool // a writer has lately found no space
 
-	isThrowaway bool // see Config.YoungIsThrowaway
+	isThrowaway bool   // see Config.YoungIsThrowaway
+	freedInVain uint64 // by evictions during an absence, since uploads last had any space
 }
 
 // IsShort reports whether space is so low that freed blocks should be deleted promptly.
@@ -48,16 +49,21 @@ func (r Space) waitsForDisks() bool {
 	return r.BeforeAbsence != nil && !writesAreBlocked
 }
 
+// isFutile reports whether the history has proved to lie on other disks than those that keep the writers waiting.
+func (r Space) isFutile() bool { return r.freedInVain > r.MostEvictedInVain() }
+
 // canGainByEviction reports whether the history counts as usable space. A store without any space, free or on its way,
 // has already evicted all that it may.
 func (r Space) canGainByEviction() bool {
 	isExhausted := r.Free+r.AwaitingDeletion == 0 && !r.waitsForDisks()
-	return !isExhausted && !r.WaitsForOthers()
+	wouldHelp := !isExhausted && !r.isFutile()
+	return wouldHelp && !r.WaitsForOthers()
 }
 
 // ExcessBytes returns how much of a history of the given size must be evicted to leave enough space for uploads.
 func (r Space) ExcessBytes(historyBytes uint64) uint64 {
-	if r.Capacity == 0 || r.waitsForDisks() {
+	needsAbsentDisk := r.waitsForDisks() || r.isFutile()
+	if r.Capacity == 0 || needsAbsentDisk {
 		return 0
 	}
 	return r.Excess(historyBytes, r.expectedFree())
