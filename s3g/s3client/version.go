@@ -38,6 +38,8 @@ type Version struct {
 	LegalHold string // "ON", "OFF", or "" if the version has never had one, or the store does not tell
 
 	Replica bool // an import or a replication has written the version, not a client
+
+	Stored any // what a source that is no S3 store needs to read the version
 }
 
 // Checksum is a checksum of the content. It is composite if it is computed from the checksums of parts.

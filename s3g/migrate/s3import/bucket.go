@@ -113,13 +113,13 @@ func (b *bucketImport) warnOfPossibleOmissions() {
 	}
 	// MinIO's listings can omit objects. The import finds those only if the operator names them in a file of keys.
 	hasKeysFile := b.Keys != ""
-	if b.copiesObjects() && !hasKeysFile {
+	if b.from != nil && !hasKeysFile {
 		b.progress.MayHide.Store(true)
 	}
 }
 
-// copiesObjects reports whether the source is a running store. Otherwise it is an exported file with only settings.
-func (b *bucketImport) copiesObjects() bool { return b.from != nil }
+// copiesObjects reports whether the source has objects. Otherwise it is an exported file with only settings.
+func (b *bucketImport) copiesObjects() bool { return b.source != nil }
 
 // prepareDestination creates the destination's bucket if it is missing, and gives it the source's versioning and object
 // lock. An import runs twice, first to copy and then to check. The checking pass only reports a missing bucket.
@@ -138,7 +138,25 @@ func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
 		// only a bucket that it has created itself.
 		return b.refuseExisting()
 	}
+	if b.Exclusive {
+		if err := b.finishKilledAttempt(ctx); err != nil {
+			return b.storeError(b.to, err) // the check would not notice what is left undone
+		}
+	}
 	return b.enableVersioningAndLock(ctx)
+}
+
+// finishKilledAttempt does what an import may have left undone if it was killed: it aborts the uploads, and completes
+// the creation of the bucket.
+func (b *bucketImport) finishKilledAttempt(ctx context.Context) error {
+	var errs []error
+	for upload := range b.to.Core.ListIncompleteUploads(ctx, b.name, "", true /* recursive */) {
+		if upload.Err == nil {
+			upload.Err = b.to.Core.AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
+		}
+		errs = append(errs, upload.Err)
+	}
+	return cmp.Or(errors.Join(errs...), b.ignoreACLsIfFromMinIO(ctx))
 }
 
 // handleMissingBucket handles a bucket that the destination lacks. The import's copying pass creates the bucket with
@@ -274,6 +292,11 @@ func (b *bucketImport) compareListedKeys(ctx context.Context) error {
 		g.Go(func() error { return b.lookUpAndReconcile(ctx, key, mustBeAtSource) })
 	}
 	listedAtSource := func(o object, atDestination []version) {
+		if o.unreadable != nil {
+			unread := objectImport{bucketImport: b, key: o.key}
+			b.reportUnfixable(unread.difference(Unchecked, version{}, o.unreadable.Error()))
+			return
+		}
 		g.Go(func() error { return b.reconcileObject(ctx, o.key, o.versions, atDestination) })
 	}
 	listErr := b.eachListed(ctx, onlyAtDestination, listedAtSource)
@@ -318,7 +341,7 @@ func (b *bucketImport) eachListed(ctx context.Context, onlyAtDestination func(ke
 	}
 
 	const anyPrefix = ""
-	for original, err := range b.from.objects(ctx, b.name, anyPrefix, b.sourceVersioned) {
+	for original, err := range b.source.objects(ctx, b.name, anyPrefix, b.sourceVersioned) {
 		if err != nil {
 			return err
 		}
@@ -351,7 +374,7 @@ func (b *bucketImport) eachKey(ctx context.Context, f func(key string)) error {
 func (b *bucketImport) find(ctx context.Context, key string) (atSource, atDestination []version, err error) {
 	if !b.goneFromSource {
 		// The source may be a MinIO, whose listings hide some keys. store.find falls back to a HEAD request for those.
-		if atSource, err = b.from.find(ctx, b.name, key, b.sourceVersioned); err != nil {
+		if atSource, err = b.source.find(ctx, b.name, key, b.sourceVersioned); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -392,7 +415,7 @@ func (b *bucketImport) handleNotAtSource(ctx context.Context) error {
 		return err
 	}
 	// The source's list of buckets may be incomplete, so ask for this bucket by name before deleting anything.
-	if existsAtSource, err := b.from.Core.BucketExists(ctx, b.name); existsAtSource || err != nil {
+	if existsAtSource, err := b.source.hasBucket(ctx, b.name); existsAtSource || err != nil {
 		return err
 	}
 

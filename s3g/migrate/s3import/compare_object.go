@@ -35,10 +35,8 @@ type objectImport struct {
 func (b *bucketImport) reconcileObject(ctx context.Context, key string, atSource, atDestination []version) error {
 	object := &objectImport{bucketImport: b, key: key, atSource: atSource, atDestination: atDestination}
 	wholeObject := version{} // for reports that are about no particular version
-	if !s3request.ValidText(key) {
-		const reason = "its key has a control character, or another one that XML does not allow. " +
-			"Rename it at the source"
-		return b.fixOrReport(ctx, object.difference(Unsupported, wholeObject, reason), nil /* no fix */)
+	if object.reportIfInvalidKey() {
+		return nil
 	}
 
 	err := object.reconcileWithRetries(ctx)
@@ -47,6 +45,15 @@ func (b *bucketImport) reconcileObject(ctx context.Context, key string, atSource
 		return b.reportOrStop(ctx, object.difference(Unchecked, wholeObject), err)
 	}
 	return nil
+}
+
+func (o *objectImport) reportIfInvalidKey() (isInvalid bool) {
+	if s3request.ValidText(o.key) {
+		return false
+	}
+	const reason = "its key has a control character, or another one that XML does not allow. Rename it at the source"
+	o.reportUnfixable(o.difference(Unsupported, version{}, reason))
+	return true
 }
 
 // countUncopied advances the progress display by those listed versions of a key that were not copied. The copied ones
@@ -212,6 +219,9 @@ func (o *objectImport) reconcileUnversioned(ctx context.Context) error {
 
 // handleMissingVersion copies a version that the destination lacks or, if the import is only checking, reports it.
 func (o *objectImport) handleMissingVersion(ctx context.Context, original version) error {
+	if d, err := o.obstacle(original); err != nil {
+		return o.fixOrReport(ctx, d, nil /* no fix */)
+	}
 	return o.fixOrReport(ctx, o.difference(Missing, original), func() error { return o.copy(ctx, original) })
 }
 
@@ -327,7 +337,7 @@ func (o *objectImport) sourceHasUnlistedOriginal(ctx context.Context, unmatchedC
 	}
 
 	err := o.patience.retry(ctx, func() error {
-		_, err := o.from.head(ctx, original)
+		_, err := o.source.head(ctx, original)
 		return err
 	})
 	switch {

@@ -13,6 +13,9 @@ import (
 // reconcileVersion compares a version at the source with its counterpart at the destination, and fixes or reports the
 // differences. misordered says that the counterpart is in the wrong order among the versions with the same date.
 func (o *objectImport) reconcileVersion(ctx context.Context, original, counterpart version, misordered bool) error {
+	if d, err := o.obstacle(original); err != nil {
+		return o.fixOrReport(ctx, d, nil /* no fix */)
+	}
 	diff, err := o.diffVersions(ctx, original, counterpart)
 	if err != nil {
 		return err
@@ -111,7 +114,7 @@ func (o *objectImport) readMetadataOfBoth(ctx context.Context,
 		if destination, err = o.to.head(ctx, destinationEntry); err != nil {
 			return err
 		}
-		if source, err = o.from.head(ctx, sourceEntry); err != nil {
+		if source, err = o.source.head(ctx, sourceEntry); err != nil {
 			return err
 		}
 

@@ -173,28 +173,23 @@ var errNoDigest = errors.New("the source has no digest of the object")
 // It returns errNoDigest if the source has no such digest, and errChanged if the object has changed in either store
 // since it was listed.
 func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error {
-	resp, err := b.requestIfUnchanged(ctx, job.Request(http.MethodGet, ""), job.ETag)
+	sourceMetadata, content, err := b.source.read(ctx, job.version)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.ContentLength != job.Size {
-		return errChanged
-	}
-
-	sourceMetadata := job.DescribedBy(resp.Header)
+	defer content.Close()
 	metadata, err := b.describeCopy(ctx, job, sourceMetadata)
 	if err != nil {
 		return err
 	}
 
-	etagIsMD5 := isMD5(job.ETag) && !opaqueETag(resp.Header)
+	etagIsMD5 := isMD5(job.ETag) && !opaqueETag(sourceMetadata.ImmutableHeaders)
 	// A composite checksum is computed from the original parts, so it cannot verify a single PUT.
 	hasFullChecksum := metadata.Checksum.Value != "" && !metadata.Checksum.Composite
 	if !etagIsMD5 && !hasFullChecksum {
 		return errNoDigest
 	}
-	body := s3client.Body{Reader: resp.Body, Size: job.Size}
+	body := s3client.Body{Reader: content, Size: job.Size}
 	if etagIsMD5 {
 		body.MD5 = job.ETag
 	}
@@ -213,7 +208,10 @@ func (b *bucketImport) putWithProgress(body s3client.Body, put func(s3client.Bod
 	if err != nil {
 		b.progress.CopiedBytes.Add(-counted.n.Load())  // a retry counts them again
 		if cause := counted.err.Load(); cause != nil { // why the body was incomplete
-			err = fmt.Errorf("%s: %w", b.from.URL, *cause)
+			err = *cause
+			if b.from != nil { // the errors of a folder name their file
+				err = fmt.Errorf("%s: %w", b.from.URL, err)
+			}
 		}
 	}
 	return err
@@ -240,10 +238,10 @@ func (c *countingReader) Read(p []byte) (int, error) {
 
 // requestIfUnchanged sends a GET or HEAD for a version to the source, and asks for the checksums too. It returns
 // errChanged if the version is gone, or no longer has the ETag with which it was listed.
-func (b *bucketImport) requestIfUnchanged(ctx context.Context, r request, etag string) (*http.Response, error) {
+func (s *store) requestIfUnchanged(ctx context.Context, r request, etag string) (*http.Response, error) {
 	r.Header.Set("If-Match", quoted(etag))
 	r.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
-	resp, err := b.from.Do(ctx, r)
+	resp, err := s.Do(ctx, r)
 	return resp, mapToErrChanged(err)
 }
 

@@ -115,6 +115,14 @@ func (im *importer) fixOrReport(ctx context.Context, d Difference, fix func() er
 	return im.applyFix(ctx, d, fix)
 }
 
+// reportUnfixable is fixOrReport for a difference without a fix.
+func (im *importer) reportUnfixable(d Difference) {
+	if im.checking {
+		d.Accepted = accepted(im.Accept, d)
+		im.reportUnfixed(d, false)
+	}
+}
+
 // applyFix calls fix to resolve the difference d. Most failures are only saved for the import's final report. It
 // returns an error if the import must stop, or errChanged if the object must be compared again.
 func (im *importer) applyFix(ctx context.Context, d Difference, fix func() error) error {

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
@@ -31,6 +32,13 @@ func (im *importer) reconcileUsers(ctx context.Context) error {
 // exportUsers downloads a zip file with the source's users, groups, policies and access keys. It returns nil without an
 // error if the source does not manage users.
 func (im *importer) exportUsers(ctx context.Context) ([]byte, error) {
+	if dir, isFolder := im.source.(folder); isFolder {
+		users, err := dir.Users()
+		if err != nil {
+			return nil, err
+		}
+		return users.Zip()
+	}
 	zipped, err := im.from.admin.Send(ctx, http.MethodGet, "export-iam", nil, nil)
 	switch {
 	case isStatus(err, http.StatusBadRequest): // the source is a Mini Ozone that runs without authentication
@@ -80,6 +88,12 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	}
 	query := url.Values{"overwrite": {strconv.FormatBool(im.Overwrite)}}
 	response, err := im.to.admin.Send(ctx, http.MethodPut, operation, query, zipped)
+	_, isFolder := im.source.(folder)
+	isOpenMode := isStatus(err, http.StatusBadRequest) && strings.Contains(err.Error(), "open mode")
+	if isFolder && isOpenMode {
+		const reason = "not copied, because rights do not apply in open mode: any access key may do everything"
+		return im.fixOrReport(ctx, Difference{Kind: Note, Subject: "on users", Reason: reason}, nil)
+	}
 	if isStatus(err, http.StatusBadRequest) { // for example, the destination runs without authentication
 		return im.fixOrReport(ctx, Difference{Kind: Unsupported, Subject: "users", Reason: err.Error()}, nil)
 	}

@@ -51,6 +51,8 @@ type Options struct {
 	Delete bool
 	// Restore means that the source is an earlier state of the destination. See restore.go.
 	Restore bool
+	// Exclusive means that only this import, and earlier attempts of it, have written to the destination.
+	Exclusive bool
 	// Policy, if set, stands in for the bucket policy of the source, which has been removed so that all can be read.
 	Policy []byte
 	// Accept are differences, as Difference.String returns them, with which the import is complete. Delete does
@@ -80,7 +82,8 @@ type Progress struct {
 // importer is a running import.
 type importer struct {
 	Options
-	from, to          *store              // from is nil for an export
+	from, to          *store              // from is nil for an export or a folder
+	source            source              // usually from; nil for an export
 	settings          settings            // usually those of from
 	sourceHasAdminAPI bool                // the source is MinIO, or has its admin API
 	slots             *semaphore.Weighted // one for each transfer
@@ -118,6 +121,7 @@ func Run(ctx context.Context, options Options, progress *Progress) error {
 		return err
 	}
 	defer im.from.Close()
+	im.source = im.from
 	im.settings = im.from // bucket settings are read from the source itself, rather than from an exported file
 
 	if err := im.checkReachable(ctx); err != nil {
@@ -194,11 +198,7 @@ func (im *importer) bucketNames(ctx context.Context) (names []string, err error)
 	if len(im.Buckets) > 0 {
 		return im.Buckets, nil
 	}
-	buckets, err := im.from.Core.ListBuckets(ctx)
-	for _, b := range buckets {
-		names = append(names, b.Name)
-	}
-	return names, err
+	return im.source.buckets(ctx)
 }
 
 // reconcileBuckets runs one pass of the import over the named buckets. A bucket that fails is reported and skipped,
@@ -281,6 +281,10 @@ func (im *importer) checkReachable(ctx context.Context) error {
 func (im *importer) storeError(failed *store, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return im.interruptedError(err)
+	}
+
+	if isFolder := failed == nil; isFolder {
+		return ozerr.Wrap(ozerr.Unavailable, err, "the source")
 	}
 
 	code := ozerr.Unavailable

@@ -14,8 +14,9 @@ import (
 
 // object is a key with its versions, the oldest first.
 type object struct {
-	key      string
-	versions []version
+	key        string
+	versions   []version
+	unreadable error // why a folder cannot tell the versions
 }
 
 func versionOf(bucket string, o *minio.ObjectInfo) version {

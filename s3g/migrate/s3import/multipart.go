@@ -105,11 +105,11 @@ func (b *bucketImport) copyMultipart(ctx context.Context, job versionCopy) error
 // beginUpload starts a multipart upload at the destination with the metadata of the source's version. It also returns
 // how to divide the content into parts.
 func (b *bucketImport) beginUpload(ctx context.Context, job versionCopy) (*s3client.Upload, partLayout, error) {
-	sourceMetadata, err := b.from.head(ctx, job.version)
+	sourceMetadata, err := b.source.head(ctx, job.version)
 	if err != nil {
 		return nil, partLayout{}, err
 	}
-	layout, err := b.findParts(ctx, job)
+	layout, err := b.source.findParts(ctx, job.version)
 	if err != nil {
 		return nil, partLayout{}, err
 	}
@@ -131,15 +131,15 @@ func (b *bucketImport) beginUpload(ctx context.Context, job versionCopy) (*s3cli
 
 // findParts asks the source in how many parts a version was uploaded. If the source does not tell, findParts guesses
 // the layout from the size and the ETag.
-func (b *bucketImport) findParts(ctx context.Context, job versionCopy) (partLayout, error) {
+func (s *store) findParts(ctx context.Context, v version) (partLayout, error) {
 	// S3 reveals the number of parts in the response to a HEAD of one part.
-	headFirstPart := job.Request(http.MethodHead, "")
+	headFirstPart := v.Request(http.MethodHead, "")
 	headFirstPart.Query.Set("partNumber", "1")
-	resp, err := b.requestIfUnchanged(ctx, headFirstPart, job.ETag)
+	resp, err := s.requestIfUnchanged(ctx, headFirstPart, v.ETag)
 	isClientError := s3client.Status(err)/100 == 4
 	if isClientError && !errors.Is(err, errChanged) {
 		// The object has not changed, so the source must be refusing partNumber. Fall back to a plain HEAD.
-		resp, err = b.requestIfUnchanged(ctx, job.Request(http.MethodHead, ""), job.ETag)
+		resp, err = s.requestIfUnchanged(ctx, v.Request(http.MethodHead, ""), v.ETag)
 	}
 	if err != nil {
 		return partLayout{}, err
@@ -147,12 +147,12 @@ func (b *bucketImport) findParts(ctx context.Context, job versionCopy) (partLayo
 
 	var layout partLayout
 	if count, err := strconv.Atoi(resp.Header.Get("X-Amz-Mp-Parts-Count")); err == nil && count > 0 {
-		layout = partLayout{count: count, total: job.Size}
+		layout = partLayout{count: count, total: v.Size}
 	} else {
-		layout = guessPartLayout(job.Size, partCount(job.ETag))
+		layout = guessPartLayout(v.Size, partCount(v.ETag))
 	}
 	// Only an ETag that was computed from the MD5s of the parts can verify the copy. Such an ETag ends in "-COUNT".
-	layout.opaqueETags = opaqueETag(resp.Header) || !strings.Contains(job.ETag, "-")
+	layout.opaqueETags = opaqueETag(resp.Header) || !strings.Contains(v.ETag, "-")
 	return layout, resp.Body.Close()
 }
 
@@ -200,17 +200,13 @@ func (b *bucketImport) copyParts(ctx context.Context, job versionCopy, upload *s
 func (b *bucketImport) copyPart(ctx context.Context, job versionCopy, layout partLayout, index int,
 	put func(s3client.Body) error) (size int64, err error) {
 	err = b.transfer(ctx, func() error {
-		resp, err := b.requestIfUnchanged(ctx, layout.request(job.version, http.MethodGet, index), job.ETag)
+		content, partSize, err := b.source.readPart(ctx, job.version, layout, index)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = resp.Body.Close() }()
-
-		size = resp.ContentLength
-		if size < 0 {
-			return errors.New("the source does not say how long the part is")
-		}
-		return b.putWithProgress(s3client.Body{Reader: resp.Body, Size: size}, put)
+		defer content.Close()
+		size = partSize
+		return b.putWithProgress(s3client.Body{Reader: content, Size: size}, put)
 	})
 	return size, err
 }

@@ -19,6 +19,10 @@ func (s *store) head(ctx context.Context, v version) (version, error) {
 // completeMetadata makes sure that nothing is missing from metadata, which was taken from the headers of a GET or HEAD
 // response. It checks that no lock is hidden, and adds the tags. origin is the store that sent the response.
 func (b *bucketImport) completeMetadata(ctx context.Context, origin *store, metadata *version) (err error) {
+	if metadata.Stored != nil { // a folder hides nothing
+		return nil
+	}
+
 	// A store silently omits the retention and the legal hold if the access key may not read them. That must be an
 	// error, or a locked version would pass for an unlocked one.
 	if err := b.checkLocksVisible(ctx, origin, *metadata); err != nil {

@@ -3,6 +3,7 @@ package s3import
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"net/http"
 	"time"
 
@@ -38,9 +39,10 @@ func isTemporary(err error) bool {
 	var response minio.ErrorResponse
 	var admin *api.Error
 	var refusal s3client.Refusal
+	var ofFile *fs.PathError
 	switch {
 	case errors.Is(err, errChanged), errors.Is(err, errNoDigest), errors.Is(err, errLockStays),
-		errors.Is(err, api.ErrNoAPI), errors.As(err, &refusal):
+		errors.Is(err, api.ErrNoAPI), errors.As(err, &refusal), errors.As(err, &ofFile):
 		return false
 	case errors.As(err, &admin):
 		return admin.Status >= http.StatusInternalServerError

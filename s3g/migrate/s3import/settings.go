@@ -79,12 +79,7 @@ func (b *bucketImport) compareSetting(ctx context.Context, name string) error {
 		}
 	}
 
-	for _, part := range unsupportedParts {
-		unsupported := Difference{Kind: Unsupported, Subject: part + " of " + b.name, Bucket: b.name}
-		if err := b.fixOrReport(ctx, unsupported, nil /* no fix */); err != nil {
-			return err
-		}
-	}
+	b.reportOmitted(unsupportedParts)
 
 	kind, differs := classifySetting(name, have, want)
 	if !differs {
@@ -93,6 +88,12 @@ func (b *bucketImport) compareSetting(ctx context.Context, name string) error {
 	difference := b.settingDifference(name)
 	difference.Kind = kind
 	return b.fixOrReport(ctx, difference, func() error { return b.replaceSetting(ctx, difference, have, want) })
+}
+
+func (b *bucketImport) reportOmitted(partsOfSetting []string) {
+	for _, part := range partsOfSetting {
+		b.reportUnfixable(Difference{Kind: Unsupported, Subject: part + " of " + b.name, Bucket: b.name})
+	}
 }
 
 // classifySetting reports whether and how a bucket setting differs between the stores. have is the destination's

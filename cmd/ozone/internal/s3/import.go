@@ -2,12 +2,16 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/miniodisk"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 )
 
@@ -24,6 +28,10 @@ of an administrator. Without a running server, it reads the files of "mc admin c
 and "mc admin cluster bucket export":
 
   ozone s3 import --from minio-iam-info.zip
+
+It also reads the folder of a single-drive MinIO that is stopped, and changes nothing in it:
+
+  ozone s3 import --from /mnt/minio-data --dry-run
 
 Objects keep their metadata, tags, locks, encryption, dates and ETags, and their versions and delete
 markers. Buckets keep their policies, lifecycle rules and other settings.
@@ -51,11 +59,31 @@ func exportedFile(from string) ([]byte, error) {
 	return os.ReadFile(from)
 }
 
+// isPath tells a folder from an address, even from one without its scheme.
+func isPath(from string) bool {
+	_, err := os.Stat(from)
+	return err == nil || filepath.IsAbs(from)
+}
+
+func importFolder(ctx context.Context, o s3import.Options, p *s3import.Progress) error {
+	if o.Delete && !o.DryRun { // nothing would show that the folder is the one from which the store was filled
+		return cli.Usagef("--delete needs a running store as the source")
+	}
+	folder, err := miniodisk.Open(o.From.URL)
+	if err != nil {
+		return ozerr.New(ozerr.InvalidArgument, "%v", err)
+	}
+	if _, err := s3import.Survey(ctx, folder, o, p); err != nil {
+		return err
+	}
+	return s3import.RunFromFolder(ctx, folder, o, p)
+}
+
 func newImportCommand(s *cli.Session) *cobra.Command {
 	var o s3import.Options
 	var acceptFile string
 	cmd := &cobra.Command{
-		Use:   "import --from <URL or file> [bucket...]",
+		Use:   "import --from <URL, folder or file> [bucket...]",
 		Short: "Copy buckets from another S3 store",
 		Long:  importHelp,
 		RunE: func(cmd *cobra.Command, buckets []string) error {
@@ -77,7 +105,8 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if zipped == nil {
+			isFolder := zipped == nil && isPath(o.From.URL)
+			if zipped == nil && !isFolder {
 				if err := completeSourceKeys(s, &o); err != nil {
 					return err
 				}
@@ -90,6 +119,8 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 			o.Report = r.difference
 			if zipped != nil {
 				err = s3import.RunFromExport(cmd.Context(), zipped, o, &p)
+			} else if isFolder {
+				err = importFolder(cmd.Context(), o, &p)
 			} else {
 				err = s3import.Run(cmd.Context(), o, &p)
 			}
@@ -99,7 +130,7 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&o.From.URL, "from", "", "`URL` of the other store, or a zip file that MinIO has exported")
+	f.StringVar(&o.From.URL, "from", "", "`URL` of the other store, or the folder or an exported zip file of MinIO")
 	f.StringVar(&o.From.AccessKey, "access-key", "", "access `key` for the other store")
 	f.StringVar(&o.From.SecretKey, "secret-key", "",
 		"its `secret`; other users of this machine can see it in the list of processes")

@@ -1,4 +1,4 @@
-package s3
+package s3import_test
 
 import (
 	"testing"
@@ -17,7 +17,7 @@ func TestImportStatus(t *testing.T) {
 	p.CopiedBytes.Store(10 << 20)
 	check := func(want string) {
 		t.Helper()
-		if got := importStatus(&p, 10*time.Second); got != want {
+		if got := p.Status(10 * time.Second); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}

@@ -1,0 +1,240 @@
+package s3import
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/miniodisk"
+)
+
+// ServerSetting begins the line of a setting that MinIO keeps in its folder. The name of its variable follows.
+const ServerSetting = Unsupported + " server setting "
+
+// Survey reads the metadata in the folder of a MinIO, and needs no destination. If an import would leave differences
+// that are not accepted, Survey reports them, and returns an Incomplete error. It also sets the totals of progress.
+func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Progress) (miniodisk.Inventory, error) {
+	im := &importer{Options: o, progress: progress, checking: true, remaining: map[string]int{}}
+	im.useFolder(dir)
+	im.Report = func(d Difference) {
+		if !d.Accepted && o.Report != nil { // the import reports the others
+			o.Report(d)
+		}
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	refuse := func(d Difference, err error) {
+		if err == nil {
+			return
+		}
+		d.Kind = Unchecked
+		d.Reason = err.Error()
+		if errors.Is(err, fs.ErrPermission) && !accepted(o.Accept, d) { // usually true of all files, so say it once
+			stop(ozerr.New(ozerr.PermissionDenied, "%v: let user %d read %s, or run as its owner", err, os.Getuid(), dir))
+			return
+		}
+		im.reportUnfixable(d)
+	}
+	isWanted := func(bucket string) bool { return len(o.Buckets) == 0 || slices.Contains(o.Buckets, bucket) }
+
+	inventory, err := dir.TakeInventory(ctx, func(bucket string, stored miniodisk.Object) {
+		if !isWanted(bucket) {
+			return
+		}
+		found := &objectImport{bucketImport: &bucketImport{importer: im, name: bucket}, key: stored.Key}
+		refuse(found.difference(Unchecked, version{}), stored.Err)
+		if stored.Err != nil || found.reportIfInvalidKey() {
+			return
+		}
+		for _, v := range versionsOf(bucket, stored) {
+			progress.Total.Add(1)
+			progress.TotalBytes.Add(v.Size)
+			if d, err := found.obstacle(v); errors.Is(err, fs.ErrPermission) {
+				refuse(d, err)
+			} else if err != nil {
+				im.reportUnfixable(d)
+			}
+		}
+	})
+	progress.Counted.Store(true)
+	if len(o.Buckets) == 0 {
+		_, err := dir.Users()
+		refuse(Difference{Subject: "users"}, err)
+		im.reportServerSettings(dir)
+	}
+	for _, name := range slices.DeleteFunc(slices.Clone(inventory.Buckets), func(b string) bool { return !isWanted(b) }) {
+		b := &bucketImport{importer: im, name: name}
+		if err := b.inspectSource(ctx); err != nil {
+			refuse(b.difference(Unchecked), err)
+			continue
+		}
+		for _, setting := range slices.Concat(bucketsetting.Imported()) {
+			_, omitted, err := b.usableSetting(ctx, setting)
+			refuse(b.settingDifference(setting), err)
+			b.reportOmitted(omitted)
+		}
+	}
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		return inventory, err
+	}
+
+	if n := inventory.Uploads; n > 0 {
+		im.report(Difference{Kind: Note, Subject: "on " + english.Plural(n, "unfinished upload", ""), Reason: "not copied"})
+	}
+	if n := inventory.StrayFiles; n > 0 {
+		im.report(Difference{Kind: Note, Subject: "on " + english.Plural(n, "plain file", ""),
+			Reason: "not copied, because MinIO does not show files such as " + printable(inventory.FirstStrayFile)})
+	}
+	return inventory, im.result()
+}
+
+// RunFromFolder is Run with the folder of a single-drive MinIO as the source, after its Survey.
+func RunFromFolder(ctx context.Context, dir miniodisk.Folder, options Options, progress *Progress) error {
+	im, err := newImporter(options, progress)
+	if err != nil {
+		return err
+	}
+	defer im.to.Close()
+	im.useFolder(dir)
+	if err := im.checkReachable(ctx); err != nil {
+		return err
+	}
+	return im.runPasses(func() error {
+		if len(im.Buckets) == 0 {
+			im.reportServerSettings(dir)
+		}
+		return im.reconcileStores(ctx)
+	})
+}
+
+func (im *importer) useFolder(dir miniodisk.Folder) {
+	im.source = folder{dir}
+	im.settings = folder{dir}
+	im.sourceHasAdminAPI = true
+}
+
+func (im *importer) reportServerSettings(dir miniodisk.Folder) {
+	variables, err := dir.ServerSettings()
+	if err != nil {
+		im.reportUnfixable(Difference{Kind: Unchecked, Subject: "server settings", Reason: err.Error()})
+	}
+	for _, name := range variables {
+		im.reportUnfixable(Difference{Kind: Unsupported, Subject: "server setting " + name,
+			Reason: `"mc admin config" has set it, but here only variables count (docs/reference/minio.md)`})
+	}
+}
+
+// obstacle returns an error, and the same as a difference, if a version is in a folder and cannot be copied from there.
+func (o *objectImport) obstacle(v version) (d Difference, err error) {
+	stored, isInFolder := v.Stored.(*miniodisk.Version)
+	if !isInFolder {
+		return d, nil
+	}
+	if v.ID == "null" { // the survey does not know whether the bucket has versions, and must print the same line
+		v = version{}
+	}
+	if stored.Unsupported != "" {
+		return o.difference(Unsupported, v, stored.Unsupported), errors.ErrUnsupported
+	}
+	if err := stored.CheckFiles(); err != nil {
+		return o.difference(Unchecked, v, err.Error()), err
+	}
+	return d, nil
+}
+
+// folder is the source and the settings in the folder of a MinIO. Its listings have all metadata.
+type folder struct{ miniodisk.Folder }
+
+func versionsOf(bucket string, o miniodisk.Object) (versions []version) {
+	for _, stored := range o.Versions {
+		v := version{Bucket: bucket, Key: o.Key, ID: stored.ID}.DescribedBy(stored.Header)
+		v.Size = stored.Size
+		v.Date = stored.Date
+		v.Marker = stored.Marker
+		v.Tags = stored.Tags
+		v.Tagged = len(stored.Tags) > 0
+		v.Stored = stored
+		versions = append(versions, v)
+	}
+	oldestFirst(versions)
+	return versions
+}
+
+func (f folder) buckets(context.Context) ([]string, error) { return f.Buckets() }
+
+func (f folder) hasBucket(_ context.Context, name string) (bool, error) {
+	names, err := f.Buckets()
+	return slices.Contains(names, name), err
+}
+
+func (f folder) setting(ctx context.Context, bucket, name string) ([]byte, error) {
+	all, err := f.BucketSettings(bucket)
+	if err != nil {
+		return nil, err
+	}
+	if all == nil {
+		if exists, _ := f.hasBucket(ctx, bucket); !exists {
+			return nil, fmt.Errorf("%s has no such bucket", f.Folder)
+		}
+	}
+	if all[name] == nil {
+		return nil, nil
+	}
+	return normalizeSetting(name, all[name])
+}
+
+func (f folder) objects(ctx context.Context, bucket, _ string, isVersioned bool) iter.Seq2[object, error] {
+	return func(yield func(object, error) bool) {
+		for stored := range f.Objects(bucket) {
+			o := object{key: stored.Key, versions: versionsOf(bucket, stored), unreadable: stored.Err}
+			if !isVersioned && slices.ContainsFunc(o.versions, version.HasID) {
+				o.unreadable = errors.New("it has versions, but the settings of its bucket are lost")
+			}
+			if !stored.IsStray && !yield(o, ctx.Err()) {
+				return
+			}
+		}
+	}
+}
+
+func (f folder) find(_ context.Context, bucket, key string, _ bool) ([]version, error) {
+	stored := f.Object(bucket, key)
+	return versionsOf(bucket, stored), stored.Err
+}
+
+func (f folder) head(_ context.Context, v version) (version, error) {
+	if v.Stored == nil { // the listing, which hides nothing, did not have it
+		return v, errChanged
+	}
+	return v, nil
+}
+
+func (f folder) read(_ context.Context, v version) (version, io.ReadCloser, error) {
+	stored := v.Stored.(*miniodisk.Version)
+	return v, stored.Read(stored.Parts...), nil
+}
+
+func (f folder) findParts(_ context.Context, v version) (partLayout, error) {
+	count := len(v.Stored.(*miniodisk.Version).Parts)
+	// An ETag that ends with "-1" may be random, and a copy in one piece may have the ETag of its original's parts.
+	isOfParts := count > 1 && strings.HasSuffix(v.ETag, fmt.Sprint("-", count))
+	return partLayout{count: count, total: v.Size, opaqueETags: !isOfParts}, nil
+}
+
+func (f folder) readPart(_ context.Context, v version, _ partLayout, index int) (io.ReadCloser, int64, error) {
+	stored := v.Stored.(*miniodisk.Version)
+	return stored.Read(stored.Parts[index]), stored.Parts[index].Size, nil
+}
