@@ -146,6 +146,13 @@ func problemFrom(p *ompb.Problem) Problem {
 	}
 }
 
+// ReportNote is ReportProblems for something that needs no action.
+func (c *Client) ReportNote(ctx context.Context, source string, note Note) error {
+	op := &ompb.ReportProblems{Source: source, Notes: []*ompb.Note{{Kind: note.Kind, Text: note.Text}}}
+	_, err := c.submit(ctx, ompb.New(op))
+	return err
+}
+
 // ReportProblems adds problems that a server has found to the status of the cluster. They replace
 // the last report of that server, and disappear after some minutes.
 func (c *Client) ReportProblems(ctx context.Context, source string, found []problems.Found) error {

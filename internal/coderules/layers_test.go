@@ -72,7 +72,7 @@ var optionalParts = map[string][]string{
 	"cmd/ozone/internal/backup": {"cmd/ozone/internal/root/root.go"},
 	"cmd/ozone/internal/minio":  {"cmd/ozone/main.go", "cmd/ozone/internal/root/root.go"},
 	"s3g/minio":                 {"s3g/optional.go"},
-	"s3g/migrate":               {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "cmd/ozone/internal/s3/import"},
+	"s3g/migrate":               {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "cmd/ozone/internal/s3/import", "cmd/ozone/internal/server/minio_volume"},
 	"s3g/website":               {"s3g/optional.go", "s3g/routes.go"},
 	"s3g/replication":           {"s3g/optional.go", "cmd/ozone/internal/s3/replicate"},
 	"s3g/s3client":              nil,

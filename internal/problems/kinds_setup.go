@@ -17,6 +17,7 @@ const (
 	MachineDecommissioned Kind = "machine-decommissioned"
 	MachineNotServing     Kind = "machine-not-serving"
 	FoldersUnused         Kind = "folders-unused"
+	MinIOHasWritten       Kind = "minio-has-written"
 	UnpatchedBuild        Kind = "unpatched-build"
 )
 
@@ -101,6 +102,14 @@ var setupEntries = [...]Entry{{
 	Meaning:  "The server was started with these folders, but they are no disks of the store.",
 	Advice: `Mount a disk there, or run "ozone admin disk add FOLDER", or leave the folder out at the next ` +
 		"start.",
+}, {
+	Kind:     MinIOHasWritten,
+	Severity: Warning,
+	Title:    "MinIO's files have changed since their conversion",
+	Meaning:  "This store lacks what MinIO has written since then, so do not remove MinIO's files.",
+	Advice: `Stop MinIO. "ozone s3 import --from FOLDER --dry-run" lists the differences. Without --dry-run, it ` +
+		"copies what is missing here, including what you have deleted here. Then delete the file " +
+		".mini-ozone/minio.json in that folder, which ends this warning.",
 }, {
 	Kind:     UnpatchedBuild,
 	Severity: Warning,

@@ -13956,6 +13956,7 @@ type ReportProblems struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"` // name of the server
 	Problems      []*Problem             `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"`
+	Notes         []*Note                `protobuf:"bytes,3,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14000,6 +14001,13 @@ func (x *ReportProblems) GetSource() string {
 func (x *ReportProblems) GetProblems() []*Problem {
 	if x != nil {
 		return x.Problems
+	}
+	return nil
+}
+
+func (x *ReportProblems) GetNotes() []*Note {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -24606,10 +24614,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bSeverity\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aWARNING\x10\x01\x12\t\n" +
-	"\x05ERROR\x10\x02\"W\n" +
+	"\x05ERROR\x10\x02\"}\n" +
 	"\x0eReportProblems\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12-\n" +
-	"\bproblems\x18\x02 \x03(\v2\x11.ozone.om.ProblemR\bproblems\" \n" +
+	"\bproblems\x18\x02 \x03(\v2\x11.ozone.om.ProblemR\bproblems\x12$\n" +
+	"\x05notes\x18\x03 \x03(\v2\x0e.ozone.om.NoteR\x05notes\" \n" +
 	"\bGetGroup\x12\x14\n" +
 	"\x05scrub\x18\x01 \x01(\bR\x05scrub\"\x92\a\n" +
 	"\tGroupInfo\x12\x0e\n" +
@@ -26157,126 +26166,127 @@ var file_ompb_om_proto_depIdxs = []int32{
 	123, // 375: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
 	2,   // 376: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
 	128, // 377: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	137, // 378: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	132, // 379: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	303, // 380: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	304, // 381: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	262, // 382: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
-	3,   // 383: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	137, // 384: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	297, // 385: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	299, // 386: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	296, // 387: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	297, // 388: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	158, // 389: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	298, // 390: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	159, // 391: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	164, // 392: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 393: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	172, // 394: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	171, // 395: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	171, // 396: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	177, // 397: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	44,  // 398: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 399: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	178, // 400: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	208, // 401: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 402: ozone.om.ListChangeSets.ref:type_name -> ozone.om.BucketRef
-	185, // 403: ozone.om.ListChangeSets.so_far:type_name -> ozone.om.ChangeSetList
-	182, // 404: ozone.om.ListChangeSets.until:type_name -> ozone.om.At
-	187, // 405: ozone.om.ChangeSetList.change_sets:type_name -> ozone.om.ChangeSet
-	186, // 406: ozone.om.ChangeSetList.open:type_name -> ozone.om.Series
-	187, // 407: ozone.om.Series.whole:type_name -> ozone.om.ChangeSet
-	187, // 408: ozone.om.Series.burst:type_name -> ozone.om.ChangeSet
-	187, // 409: ozone.om.Series.waiting:type_name -> ozone.om.ChangeSet
-	14,  // 410: ozone.om.FindUndoScope.ref:type_name -> ozone.om.BucketRef
-	14,  // 411: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	182, // 412: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	182, // 413: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	193, // 414: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	192, // 415: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
-	194, // 416: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	47,  // 417: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	284, // 418: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	194, // 419: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 420: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	194, // 421: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	284, // 422: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 423: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 424: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	182, // 425: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 426: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 427: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 428: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 429: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	207, // 430: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	218, // 431: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
-	14,  // 432: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	182, // 433: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	182, // 434: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	211, // 435: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	47,  // 436: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	47,  // 437: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 438: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	182, // 439: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 440: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	213, // 441: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	213, // 442: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	30,  // 443: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	24,  // 444: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	246, // 445: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	291, // 446: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	218, // 447: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	219, // 448: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	227, // 449: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
-	14,  // 450: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	182, // 451: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	182, // 452: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	263, // 453: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	264, // 454: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	218, // 455: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	49,  // 456: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 457: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	265, // 458: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 459: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	266, // 460: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	171, // 461: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
-	171, // 462: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
-	220, // 463: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
-	28,  // 464: ozone.om.Labels.acl:type_name -> ozone.om.ACL
-	267, // 465: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
-	218, // 466: ozone.om.LabelChange.by:type_name -> ozone.om.Author
-	230, // 467: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
-	14,  // 468: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
-	232, // 469: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
-	236, // 470: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
-	237, // 471: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	219, // 472: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
-	219, // 473: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
-	235, // 474: ozone.om.OpenVersion.acl:type_name -> ozone.om.ChangedValue
-	235, // 475: ozone.om.OpenVersion.tag_set:type_name -> ozone.om.ChangedValue
-	14,  // 476: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	208, // 477: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 478: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	241, // 479: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	241, // 480: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	305, // 481: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	55,  // 482: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	55,  // 483: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	111, // 484: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	107, // 485: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	284, // 486: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	218, // 487: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	223, // 488: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	223, // 489: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	306, // 490: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	306, // 491: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 492: ozone.om.operation:type_name -> ozone.om.Operation
-	493, // [493:493] is the sub-list for method output_type
-	493, // [493:493] is the sub-list for method input_type
-	492, // [492:493] is the sub-list for extension type_name
-	490, // [490:492] is the sub-list for extension extendee
-	0,   // [0:490] is the sub-list for field type_name
+	124, // 378: ozone.om.ReportProblems.notes:type_name -> ozone.om.Note
+	137, // 379: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	132, // 380: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	303, // 381: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	304, // 382: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	262, // 383: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
+	3,   // 384: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	137, // 385: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	297, // 386: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	299, // 387: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	296, // 388: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	297, // 389: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	158, // 390: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	298, // 391: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	159, // 392: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	164, // 393: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 394: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	172, // 395: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	171, // 396: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	171, // 397: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	177, // 398: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	44,  // 399: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 400: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	178, // 401: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	208, // 402: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 403: ozone.om.ListChangeSets.ref:type_name -> ozone.om.BucketRef
+	185, // 404: ozone.om.ListChangeSets.so_far:type_name -> ozone.om.ChangeSetList
+	182, // 405: ozone.om.ListChangeSets.until:type_name -> ozone.om.At
+	187, // 406: ozone.om.ChangeSetList.change_sets:type_name -> ozone.om.ChangeSet
+	186, // 407: ozone.om.ChangeSetList.open:type_name -> ozone.om.Series
+	187, // 408: ozone.om.Series.whole:type_name -> ozone.om.ChangeSet
+	187, // 409: ozone.om.Series.burst:type_name -> ozone.om.ChangeSet
+	187, // 410: ozone.om.Series.waiting:type_name -> ozone.om.ChangeSet
+	14,  // 411: ozone.om.FindUndoScope.ref:type_name -> ozone.om.BucketRef
+	14,  // 412: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	182, // 413: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	182, // 414: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	193, // 415: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	192, // 416: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
+	194, // 417: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	47,  // 418: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	284, // 419: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	194, // 420: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 421: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	194, // 422: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	284, // 423: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 424: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 425: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	182, // 426: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 427: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 428: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 429: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 430: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	207, // 431: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	218, // 432: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 433: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	182, // 434: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	182, // 435: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	211, // 436: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	47,  // 437: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	47,  // 438: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 439: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	182, // 440: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 441: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	213, // 442: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	213, // 443: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	30,  // 444: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	24,  // 445: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	246, // 446: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	291, // 447: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	218, // 448: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	219, // 449: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	227, // 450: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 451: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	182, // 452: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	182, // 453: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	263, // 454: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	264, // 455: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	218, // 456: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	49,  // 457: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 458: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	265, // 459: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 460: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	266, // 461: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	171, // 462: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	171, // 463: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	220, // 464: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	28,  // 465: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	267, // 466: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	218, // 467: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	230, // 468: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 469: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	232, // 470: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	236, // 471: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
+	237, // 472: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	219, // 473: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
+	219, // 474: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
+	235, // 475: ozone.om.OpenVersion.acl:type_name -> ozone.om.ChangedValue
+	235, // 476: ozone.om.OpenVersion.tag_set:type_name -> ozone.om.ChangedValue
+	14,  // 477: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	208, // 478: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 479: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	241, // 480: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	241, // 481: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	305, // 482: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	55,  // 483: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	55,  // 484: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	111, // 485: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	107, // 486: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	284, // 487: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	218, // 488: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	223, // 489: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	223, // 490: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	306, // 491: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	306, // 492: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 493: ozone.om.operation:type_name -> ozone.om.Operation
+	494, // [494:494] is the sub-list for method output_type
+	494, // [494:494] is the sub-list for method input_type
+	493, // [493:494] is the sub-list for extension type_name
+	491, // [491:493] is the sub-list for extension extendee
+	0,   // [0:491] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }

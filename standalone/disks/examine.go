@@ -182,7 +182,7 @@ func (c *contents) noteEntries(entries []fs.DirEntry) (hasStoreData bool) {
 			c.markedNew = isEmptyFile(entry)
 		case CopyFile: // marks the folder as a copy of another store's folder
 			c.isCopy = true
-		case ".minio.sys":
+		case ".minio.sys", ".mini-ozone":
 			c.hasMinIOData = true
 		}
 	}

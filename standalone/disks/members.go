@@ -23,7 +23,7 @@ var (
 	errVacated  = errors.New(`its disk was removed from the store; "ozone admin disk add" uses the folder again`)
 	errClone    = errors.New("it is a copy of another disk of the store")
 	errDiverged = errors.New("its disk has gone on as a store of its own")
-	errMinIO    = errors.New("it has data of MinIO, which only MinIO can read; " +
+	errMinIO    = errors.New("it has data of MinIO; if this was converted, name its subfolder .mini-ozone. Otherwise " +
 		"use another folder, and copy the buckets with \"ozone s3 import\"")
 )
 

@@ -2,11 +2,9 @@ package server
 
 import (
 	"net"
-	"path/filepath"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
@@ -26,7 +24,7 @@ func defaultFolders(host string) []string {
 }
 
 // dataDirs returns the folders for the data: the arguments, or MINIO_VOLUMES, or the one of the
-// image. In a cluster, they are URLs. It refuses folders with the data of MinIO.
+// image. In a cluster, they are URLs.
 func dataDirs(env *environment, args []string) ([]string, error) {
 	args, err := argumentsOrDefault(env, args)
 	if err != nil {
@@ -43,19 +41,8 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 		}
 		dirs = append(dirs, expanded...)
 	}
-	switch {
-	case len(dirs) == 0:
+	if len(dirs) == 0 {
 		return nil, cli.Usagef("missing argument <DIR>, the folder for the data")
-	case len(dirs) > 1: // a store on several disks looks for MinIO's data itself
-		return dirs, nil
-	}
-	isOfMinIO, err := presence.Exists(filepath.Join(dirs[0], ".minio.sys"))
-	if err != nil {
-		return nil, err
-	}
-	if isOfMinIO {
-		return nil, ozerr.New(ozerr.InvalidArgument, "%s has data of MinIO, which only MinIO can read; "+
-			"use another folder, and copy the buckets with \"ozone s3 import\"", dirs[0])
 	}
 	return dirs, nil
 }

@@ -49,9 +49,13 @@ func folderBuckets(dir string) (buckets []s3buckets.Initial, nonEmpty []string, 
 	if errors.Is(listErr, fs.ErrNotExist) {
 		return nil, nil, nil
 	}
+	ofMinIO := minioBuckets(dir)
 	for _, entry := range entries {
 		name := entry.Name()
 		if !entry.IsDir() || !s3buckets.ValidName(name) || isDatanodeFolder(name) {
+			continue
+		}
+		if slices.Contains(ofMinIO, name) {
 			continue
 		}
 		folder := filepath.Join(dir, name)
@@ -110,7 +114,7 @@ func createAll(ctx context.Context, c *client.Client, dataDir, ownership string,
 		if err := bucket.CreateIfMissing(ctx, c, ownership); err != nil {
 			return err
 		}
-		if dataDir != "" {
+		if dataDir != "" && !slices.Contains(minioBuckets(dataDir), bucket.Name) {
 			// There may be no folder, because buckets can also be requested with MINIO_DEFAULT_BUCKETS.
 			_ = os.Remove(filepath.Join(dataDir, bucket.Name))
 		}

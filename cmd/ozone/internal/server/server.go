@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -22,6 +23,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/version"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/standalone"
@@ -62,7 +64,8 @@ same command on each, with the same credentials and OZONE_ADMIN_KEY ("openssl ra
 the machines may have the data of a single server, which then grows into the cluster.
 
 The administrator may do everything; "ozone s3 getsecret" creates further users. The folder is
-created if necessary. If it is the only one, empty folders in it become buckets. Other variables:
+created if necessary. If it is the only one, empty folders in it become buckets. The folder of a
+single-drive MinIO is converted once, and MinIO's files stay as they are. Other variables:
 
   MINIO_DEFAULT_BUCKETS=a,b:download    buckets to create, with the access of anonymous users
   MINIO_REGION, MINIO_DOMAIN            region of new buckets; domains for bucket.domain addresses
@@ -120,8 +123,13 @@ func run(ctx context.Context, s *cli.Session, o options, args []string) error {
 			}
 			// With a single data folder, users can create a bucket by making a subfolder, as with MinIO. The folders of
 			// a larger store are not watched, because one of its disks may hang.
-			stopWatching := watchFolders(ctx, cluster.Client(), cluster.DataDir(), c.String(ownershipSetting))
-			return watchedStore{Cluster: cluster, stopWatching: stopWatching}, nil
+			dir := cluster.DataDir()
+			if filepath.Base(dir) == convertedFolder {
+				dir = filepath.Dir(dir)
+			}
+			stopFolders := watchFolders(ctx, cluster.Client(), dir, c.String(ownershipSetting))
+			stopMinIO := ticks.Go(ctx, func(ctx context.Context) { watchMinIOFiles(ctx, cluster.Client(), dir) })
+			return watchedStore{Cluster: cluster, stopWatching: func() { stopFolders(); stopMinIO() }}, nil
 		})
 }
 
@@ -152,14 +160,22 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
+	o.Conf = c
+	o.Log = o.logger(c, s.Err)
+	probes := &probeServer{}
+	defer probes.stop()
+	if dir != "" {
+		if o.DataDir, err = storeFolder(ctx, o.Options, env, probes, s.Err); err != nil {
+			return nil, err
+		}
+	}
 	buckets, err := newBuckets(c, env, dir)
 	if err != nil {
 		return nil, err
 	}
-	o.Conf = c
-	o.Log = o.logger(c, s.Err)
 	o.Announce = s.Running
 	o.Prepare = func(ctx context.Context, store *client.Client) error {
+		defer probes.stop() // the gateway needs the port
 		if !c.IsSet(secretKeySetting) && isRestored(ctx, store) {
 			return errors.New("a restored store does not start with the default credentials, which would open it to " +
 				"everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")

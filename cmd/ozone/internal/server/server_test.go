@@ -144,10 +144,6 @@ func TestMessageBrokers(t *testing.T) {
 }
 
 func TestDataDirs(t *testing.T) {
-	minio := t.TempDir()
-	if err := os.Mkdir(filepath.Join(minio, ".minio.sys"), 0o700); err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
 		vars, args []string
 		want       string
@@ -160,7 +156,6 @@ func TestDataDirs(t *testing.T) {
 		{nil, []string{"/a{09...10}/b", "/c"}, "[/a09/b /a10/b /c]"},
 		{[]string{"MINIO_VOLUMES=/{1...2}/{1...2}"}, nil, "[/1/1 /1/2 /2/1 /2/2]"},
 		{nil, []string{"http://host/srv"}, "[http://host/srv]"},
-		{nil, []string{minio}, "data of MinIO"},
 	} {
 		dirs, err := dataDirs(testEnvironment(t, c.vars...), c.args)
 		got := fmt.Sprint(dirs)

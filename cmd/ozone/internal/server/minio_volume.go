@@ -1,0 +1,234 @@
+// A folder of MinIO is imported into a new store inside it. A rename commits the result, so that no client sees half of
+// it. The names are hidden, because MinIO would take any other folder for a bucket.
+
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/miniodisk"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+const (
+	convertedFolder  = ".mini-ozone"
+	unfinishedFolder = ".mini-ozone.new"
+	acceptFile       = ".mini-ozone-accept"
+
+	conversionThreads = 32
+	conversionMemory  = 384 << 20 // the store's share; the rest of 512 MiB is for the names in MinIO's directories
+	progressInterval  = 10 * time.Second
+	bytesPerVersion   = 1024 // of metadata
+	shownDifferences  = 100
+)
+
+// storeFolder returns where the store is if the command line names only o.DataDir. If that folder has the data of a
+// MinIO, they are converted first, while probes answers on the address of S3.
+func storeFolder(ctx context.Context, o standalone.Options, env *environment, probes *probeServer,
+	out io.Writer) (string, error) {
+	dir := o.DataDir
+	has := map[string]bool{}
+	for _, name := range []string{convertedFolder, unfinishedFolder, miniodisk.SystemFolder, "om"} {
+		var err error
+		if has[name], err = presence.Exists(filepath.Join(dir, name)); err != nil {
+			return "", err
+		}
+	}
+	converted := filepath.Join(dir, convertedFolder)
+	switch {
+	case has[convertedFolder]:
+		return converted, nil
+	case !has[miniodisk.SystemFolder] && !has[unfinishedFolder]:
+		return dir, nil
+	case has["om"]:
+		return "", ozerr.New(ozerr.InvalidArgument, "%s has both a store and data of MinIO; "+
+			"move %s and MinIO's buckets to another folder", dir, miniodisk.SystemFolder)
+	}
+
+	folder, err := miniodisk.Open(dir)
+	if err != nil {
+		return "", ozerr.New(ozerr.InvalidArgument, "%v", daemon.ExplainPermission(err))
+	}
+	if err := probes.start(o.Conf); err != nil {
+		return "", cli.StartError(err, "stop MinIO first", "")
+	}
+	err = convert(ctx, folder, o, env, out)
+	if errors.Is(err, s3import.Incomplete) {
+		err = ozerr.New(s3import.Incomplete, "what the lines above name cannot be converted. To start without it, "+
+			"put these lines in %s; a line that ends with * stands for many", filepath.Join(dir, acceptFile))
+	}
+	return converted, daemon.ExplainPermission(err)
+}
+
+// convert makes the store in convertedFolder. After any failure, the next call continues.
+func convert(ctx context.Context, folder miniodisk.Folder, o standalone.Options, env *environment,
+	out io.Writer) error {
+	dir := o.DataDir
+	unfinished := filepath.Join(dir, unfinishedFolder)
+	lock, err := os.Open(dir) // a lock file would have to outlive the rename
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		return ozerr.New(ozerr.Unavailable, "another process is converting %s", dir)
+	}
+	accepted, err := presence.ReadFile(filepath.Join(dir, acceptFile))
+	if err != nil {
+		return err
+	}
+
+	record := conversion{Activity: folder.Activity()}
+	options := s3import.Options{Threads: conversionThreads, Overwrite: true, Exclusive: true}
+	options.Accept = strings.FieldsFunc(string(accepted), func(r rune) bool { return r == '\n' || r == '\r' })
+	overridden := map[string]bool{} // as in MinIO, a variable takes the place of a stored setting
+	for name := range env.read {
+		if env.values[name] != "" {
+			overridden[s3import.ServerSetting+name] = true
+			options.Accept = append(options.Accept, s3import.ServerSetting+name)
+		}
+	}
+	reported := 0
+	options.Report = func(d s3import.Difference) {
+		if overridden[d.Kind+" "+d.Subject] {
+			return
+		}
+		if d.Accepted {
+			record.leaveOut(1, d.Subject)
+		} else if reported++; reported <= shownDifferences {
+			fmt.Fprintln(out, d)
+		}
+	}
+
+	fmt.Fprintf(out, "Converting the data of MinIO in %s. Its files stay as they are.\n", dir)
+	var progress s3import.Progress
+	stopProgress := ticks.Start(progressInterval, func(time.Time) {
+		fmt.Fprintf(out, "Converting: found %s objects so far\n", humanize.Comma(progress.Total.Load()))
+	})
+	record.Inventory, err = s3import.Survey(ctx, folder, options, &progress)
+	stopProgress()
+	if err != nil {
+		return err
+	}
+	record.leaveOut(record.StrayFiles, "the plain file "+record.FirstStrayFile)
+	if !o.Conf.Bool("ozone.security.enabled") {
+		record.leaveOut(1, "users")
+	}
+
+	// An earlier attempt is of no use if MinIO has written since: its locked copies could not be corrected. The record
+	// goes first, so that half a store is never taken for a good one.
+	if earlier, _ := readConversion(unfinished); earlier.Fingerprint != record.Fingerprint {
+		if err := cmp.Or(os.RemoveAll(filepath.Join(unfinished, recordFile)), os.RemoveAll(unfinished)); err != nil {
+			return err
+		}
+	}
+	if err := checkSpace(o.Conf, dir, record.Inventory); err != nil {
+		return err
+	}
+	if err := cmp.Or(atomicfile.MkdirAll(unfinished, 0o750), record.write(unfinished)); err != nil {
+		return err
+	}
+
+	store, err := startPrivately(ctx, o, unfinished)
+	if err != nil {
+		return err
+	}
+	options.To = s3import.Endpoint{
+		URL: store.Endpoint(), AccessKey: o.Conf.String(accessKeySetting), SecretKey: o.Conf.String(secretKeySetting),
+	}
+	began := time.Now()
+	stopProgress = ticks.Start(progressInterval, func(time.Time) {
+		fmt.Fprintln(out, "Converting:", progress.Status(time.Since(began)))
+	})
+	err = s3import.RunFromFolder(ctx, folder, options, &progress)
+	stopProgress()
+	closeErr := store.Close()
+	if record.isOutdated(ctx, folder) && ctx.Err() == nil {
+		return ozerr.New(ozerr.Unavailable, "MinIO has written to %s meanwhile: stop MinIO, and start again", dir)
+	}
+	if err := cmp.Or(err, closeErr, ctx.Err()); err != nil {
+		return err
+	}
+
+	if err := record.write(unfinished); err != nil {
+		return err
+	}
+	if err := cmp.Or(os.Rename(unfinished, filepath.Join(dir, convertedFolder)), atomicfile.Sync(dir)); err != nil {
+		return err
+	}
+	fmt.Fprint(out, progress.Summary(time.Since(began), false /* dry run */))
+	fmt.Fprintf(out, "The conversion is complete. Left out: %d unfinished uploads, %d other things. "+
+		"\"ozone admin status\" says more about MinIO's files.\n", record.Uploads, record.LeftOut)
+	return nil
+}
+
+// checkSpace returns an error unless a copy of MinIO's objects fits, beside the store's reserve.
+func checkSpace(c *conf.Config, dir string, inventory miniodisk.Inventory) error {
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(dir, &disk); err != nil {
+		return err
+	}
+	unfinished := filepath.Join(dir, unfinishedFolder)
+	limit := dirsize.NewLimit(unfinished, uint64(c.Size("mini.disk.capacity")))
+	capacity, free := limit.Apply(disk.Blocks*uint64(disk.Bsize), disk.Bavail*uint64(disk.Bsize))
+	available := free + dirsize.Of(unfinished)
+	levels := diskspace.Disk{Settings: diskspace.Defaults(), Capacity: capacity}
+	levels.DatanodeReserve = uint64(c.Size("hdds.datanode.volume.min.free.space"))
+	needed := uint64(inventory.Bytes+inventory.Versions*bytesPerVersion) + levels.Threshold(diskspace.Full)
+	if needed <= available {
+		return nil
+	}
+	return ozerr.New(ozerr.DiskFull, "%s lacks %s for a copy of MinIO's objects: free that much, or start on "+
+		"another disk and run \"ozone s3 import --from %[1]s\"", dir, humanize.IBytes(needed-available))
+}
+
+// startPrivately starts a store that no client finds, and that neither expires, logs nor backs up what it is given.
+func startPrivately(ctx context.Context, o standalone.Options, dir string) (*standalone.Cluster, error) {
+	const anyPort = "127.0.0.1:0"
+	o.DataDir = dir
+	o.FormerFolders = nil
+	o.Conf = o.Conf.Clone()
+	for key, value := range map[string]string{
+		"ozone.s3g.http-address":          anyPort,
+		"ozone.s3g.https-address":         anyPort,
+		"ozone.s3g.webadmin.http-address": anyPort,
+		"ozone.om.http-address":           anyPort,
+		cli.OMAddressKey:                  anyPort,
+		"mini.s3g.console.address":        "",
+		"mini.s3g.default.buckets":        "",
+		"mini.s3g.audit.file":             os.DevNull,
+		"mini.s3g.audit.webhook.url":      "",
+		"mini.s3g.audit.webhook.token":    "",
+		"mini.s3g.access.log":             "false",
+		"mini.backup.to":                  "",
+		"ozone.lifecycle.service.enabled": "false",
+		memory.Setting:                    fmt.Sprint(int64(min(memory.FromConf(o.Conf), conversionMemory)), "B"),
+	} {
+		if err := o.Conf.Set(key, value, "conversion"); err != nil {
+			return nil, err
+		}
+	}
+	return standalone.Start(ctx, o)
+}
