@@ -42,7 +42,7 @@ func (v *Version) openPart(part Part) (_ *blocks, err error) {
 	blockCount := (part.stored + v.blockSize - 1) / v.blockSize
 	wanted := part.stored + blockCount*highwayhash.Size
 	if size != wanted || len(v.Parts) > 1 { // not inline
-		if b.path, err = Folder(v.dir).resolve(fmt.Sprint(v.dataDir, "/part.", part.number)); err != nil {
+		if b.path, err = Folder(v.dir).resolve(filepath.Join(v.dataDir, fmt.Sprint("part.", part.number))); err != nil {
 			return nil, err
 		}
 		if b.file, size, err = openFile(b.path); err != nil {

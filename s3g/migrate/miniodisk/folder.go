@@ -71,9 +71,11 @@ func (f Folder) Buckets() (names []string, _ error) {
 // folder. A copy of the volume may change the value too; Inventory.Fingerprint tells the two apart.
 func (f Folder) Activity() (times string) {
 	for _, name := range []string{"tmp", "tmp/.trash"} {
-		if info, err := os.Lstat(filepath.Join(string(f), SystemFolder, name)); err == nil {
-			times += fmt.Sprint(info.ModTime().UnixNano(), " ")
+		info, err := os.Lstat(filepath.Join(string(f), SystemFolder, name))
+		if err != nil {
+			return times + err.Error()
 		}
+		times += fmt.Sprint(info.ModTime().UnixNano(), " ")
 	}
 	return times
 }

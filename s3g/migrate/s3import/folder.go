@@ -40,7 +40,8 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 		d.Kind = Unchecked
 		d.Reason = err.Error()
 		if errors.Is(err, fs.ErrPermission) && !accepted(o.Accept, d) { // usually true of all files, so say it once
-			stop(ozerr.New(ozerr.PermissionDenied, "%v: let user %d read %s, or run as its owner", err, os.Getuid(), dir))
+			stop(ozerr.New(ozerr.PermissionDenied, "%v: let user %d read %s, or run as its owner",
+				err, os.Getuid(), dir))
 			return
 		}
 		im.reportUnfixable(d)
@@ -72,7 +73,10 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 		refuse(Difference{Subject: "users"}, err)
 		im.reportServerSettings(dir)
 	}
-	for _, name := range slices.DeleteFunc(slices.Clone(inventory.Buckets), func(b string) bool { return !isWanted(b) }) {
+	for _, name := range inventory.Buckets {
+		if !isWanted(name) {
+			continue
+		}
 		b := &bucketImport{importer: im, name: name}
 		if err := b.inspectSource(ctx); err != nil {
 			refuse(b.difference(Unchecked), err)
@@ -92,7 +96,8 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 	}
 
 	if n := inventory.Uploads; n > 0 {
-		im.report(Difference{Kind: Note, Subject: "on " + english.Plural(n, "unfinished upload", ""), Reason: "not copied"})
+		im.report(Difference{Kind: Note, Subject: "on " + english.Plural(n, "unfinished upload", ""),
+			Reason: "not copied"})
 	}
 	if n := inventory.StrayFiles; n > 0 {
 		im.report(Difference{Kind: Note, Subject: "on " + english.Plural(n, "plain file", ""),

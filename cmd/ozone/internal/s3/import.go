@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/miniodisk"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 )
@@ -61,8 +62,12 @@ func exportedFile(from string) ([]byte, error) {
 
 // isPath tells a folder from an address, even from one without its scheme.
 func isPath(from string) bool {
-	_, err := os.Stat(from)
-	return err == nil || filepath.IsAbs(from)
+	if strings.Contains(from, "://") {
+		return false
+	}
+	exists, err := presence.Exists(from)
+	mayExist := exists || err != nil
+	return mayExist || filepath.IsAbs(from)
 }
 
 func importFolder(ctx context.Context, o s3import.Options, p *s3import.Progress) error {

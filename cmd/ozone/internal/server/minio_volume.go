@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
@@ -179,8 +180,8 @@ func convert(ctx context.Context, folder miniodisk.Folder, o standalone.Options,
 		return err
 	}
 	fmt.Fprint(out, progress.Summary(time.Since(began), false /* dry run */))
-	fmt.Fprintf(out, "The conversion is complete. Left out: %d unfinished uploads, %d other things. "+
-		"\"ozone admin status\" says more about MinIO's files.\n", record.Uploads, record.LeftOut)
+	fmt.Fprintf(out, "The conversion is complete, apart from %s and %s. See \"ozone admin status\".\n",
+		english.Plural(record.Uploads, "unfinished upload", ""), english.Plural(record.LeftOut, "other item", ""))
 	return nil
 }
 

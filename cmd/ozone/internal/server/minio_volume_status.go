@@ -84,7 +84,8 @@ func (c *conversion) advice(dir string) string {
 	text := fmt.Sprintf("MinIO's files in %s take %s. ", dir, humanize.IBytes(c.DiskBytes))
 	if c.LeftOut == 0 {
 		quoted := "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
-		return text + "If you need no way back, remove them: cd " + quoted + " && rm -rf " + strings.Join(c.folders(), " ")
+		command := "cd " + quoted + " && rm -rf " + strings.Join(c.folders(), " ")
+		return text + "If you need no way back, remove them: " + command
 	}
 	text += "Keep them, because only they have: " + strings.Join(c.FirstLeftOut, ", ")
 	if more := c.LeftOut - len(c.FirstLeftOut); more > 0 {

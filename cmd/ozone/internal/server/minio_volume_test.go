@@ -1,0 +1,265 @@
+package server
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/miniovolume"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// volume is the folder of a real MinIO, and the store that runs on it.
+type volume struct {
+	*testing.T
+	dir, address string
+	store        watchedStore
+	onOutput     func(line string)
+}
+
+func newVolume(t *testing.T, release string) *volume {
+	t.Parallel()
+	return &volume{T: t, dir: miniovolume.Unpack(t, release), address: "127.0.0.1:0", onOutput: func(string) {}}
+}
+
+func (v *volume) must(err error) {
+	v.Helper()
+	if err != nil {
+		v.Fatal(err)
+	}
+}
+
+func (v *volume) Write(line []byte) (int, error) {
+	v.onOutput(string(line))
+	return v.Output().Write(line)
+}
+
+func (v *volume) start(defines ...string) error {
+	v.stop()
+	s := &cli.Session{Environment: cli.Environment{Err: v, Vars: []string{"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=admin-example"}}}
+	c, err := start(v.Context(), s, testConfig(v.T, defines...), options{address: v.address}, []string{v.dir})
+	if err == nil {
+		v.store = watchedStore{c, ticks.Go(v.Context(), func(ctx context.Context) { watchMinIOFiles(ctx, c.Client(), v.dir) })}
+		v.Cleanup(v.stop)
+	}
+	return err
+}
+
+func (v *volume) stop() {
+	if v.store.Cluster != nil {
+		v.must(v.store.Close())
+		v.store = watchedStore{}
+	}
+}
+
+func (v *volume) wantRefusal(part string, defines ...string) {
+	v.Helper()
+	if err := v.start(defines...); !strings.Contains(fmt.Sprint(err), part) {
+		v.Fatalf("got %v, want a refusal with %q", err, part)
+	}
+}
+
+func (v *volume) do(key, method, path string) s3raw.Response {
+	s3 := s3raw.New(v.store.Endpoint())
+	s3.Sign = nil
+	if key != "None" {
+		s3.Sign = s3raw.SignAs(key, key+"-example")
+	}
+	return s3.Do(v.Context(), method, "/"+path, nil, "Accept-Encoding", "identity")
+}
+
+// note waits for what the status says about MinIO's files.
+func (v *volume) note() (text string) {
+	testenv.Eventually(v.T, "a note", func() bool {
+		status, _ := v.store.Client().Status(v.Context())
+		for _, n := range status.Notes {
+			if n.Kind == "minio-files" {
+				text = n.Text
+			}
+		}
+		return text != ""
+	})
+	return text
+}
+
+func (v *volume) filesOfMinIO() map[string]time.Time {
+	all := map[string]time.Time{}
+	v.must(filepath.Walk(v.dir, func(path string, info fs.FileInfo, err error) error {
+		if strings.Contains(path, convertedFolder) {
+			return fs.SkipDir
+		}
+		all[path] = info.ModTime()
+		return err
+	}))
+	delete(all, v.dir)
+	return all
+}
+
+// touch changes what a start of MinIO changes, and a copy of the volume.
+func (v *volume) touch() { v.must(os.Chtimes(v.dir+"/.minio.sys/tmp", time.Now(), time.Now())) }
+
+func (v *volume) writeAsMinIO(key string) {
+	v.must(os.CopyFS(v.dir+"/files/"+key, os.DirFS(v.dir+"/files/a-b")))
+	v.touch()
+}
+
+// wantAnswersOfMinIO compares each version, and what each key may read, with what the real server has answered.
+func (v *volume) wantAnswersOfMinIO() {
+	text, err := os.ReadFile(v.dir + "/../answers.json")
+	var answers map[string]any
+	v.must(errors.Join(err, json.Unmarshal(text, &answers)))
+	answers["files/file/below@null"] = []any{true, answers["hidden object"], map[string]any{}}
+	for question, answer := range answers {
+		if key, path, isRight := strings.Cut(question, " reads "); isRight {
+			if got := v.do(key, "HEAD", path).Status; float64(got) != answer {
+				v.Errorf("%s: got %d, want %v", question, got, answer)
+			}
+		}
+		path, id, isVersion := strings.Cut(question, "@")
+		if !isVersion {
+			continue
+		}
+		r := v.do("admin", "GET", s3utils.EncodePath(path)+"?versionId="+id)
+		want, isObject := answer.([]any)[1].(map[string]any)
+		if !isObject {
+			v.must(r.Expect(http.StatusMethodNotAllowed))
+			continue
+		}
+		date, _ := http.ParseTime(r.Header.Get("Last-Modified"))
+		if tags := len(answer.([]any)[2].(map[string]any)); tags > 0 {
+			want["tags"] = fmt.Sprint(tags)
+		}
+		for name, got := range map[string]string{
+			"sha256": fmt.Sprintf("%x", sha256.Sum256(r.Body)), "LastModified": date.Format(time.DateTime) + "+00:00",
+			"ETag": r.Header.Get("ETag"), "ContentType": r.Header.Get("Content-Type"),
+			"CacheControl": r.Header.Get("Cache-Control"), "tags": r.Header.Get("X-Amz-Tagging-Count"),
+			"ObjectLockMode":            r.Header.Get("X-Amz-Object-Lock-Mode"),
+			"ObjectLockLegalHoldStatus": r.Header.Get("X-Amz-Object-Lock-Legal-Hold"),
+		} {
+			if want, _ := want[name].(string); got != want {
+				v.Errorf("%s of %s: got %q, want %q", name, question, got, want)
+			}
+		}
+	}
+}
+
+func TestStartOnMinIOVolume(t *testing.T) {
+	for _, release := range []string{miniovolume.Older, miniovolume.Newer} {
+		t.Run(release, func(t *testing.T) {
+			v := newVolume(t, release)
+			before := v.filesOfMinIO()
+			v.must(v.start("mini.s3g.default.buckets=empty"))
+			v.wantAnswersOfMinIO()
+			if after := v.filesOfMinIO(); !maps.Equal(before, after) {
+				t.Errorf("MinIO's files have changed from %v to %v", before, after)
+			}
+
+			v.must(v.do("admin", "DELETE", "empty").Expect(204))
+			v.touch()
+			v.must(v.start())
+			v.must(v.do("admin", "HEAD", "empty").Expect(404))
+
+			_, command, _ := strings.Cut(v.note(), "remove them: ")
+			v.must(exec.CommandContext(t.Context(), "sh", "-c", command).Run())
+			if left := v.filesOfMinIO(); len(left) > 0 {
+				t.Errorf("%q has left %v", command, left)
+			}
+			v.must(os.Mkdir(v.dir+"/new", 0o700))
+			v.must(v.start())
+			v.must(v.do("admin", "HEAD", "new").Expect(200))
+			v.wantAnswersOfMinIO()
+		})
+	}
+}
+
+func TestDamageInAMinIOVolumeCanBeAccepted(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	parts, _ := filepath.Glob(v.dir + "/files/parts/*/part.9")
+	v.must(os.WriteFile(parts[0], make([]byte, 109), 0o600))
+	v.must(os.Truncate(v.dir+"/files/a-b/xl.meta", 100))
+	var lines string
+	v.onOutput = func(line string) {
+		if strings.Contains(line, " object files/") {
+			lines += line
+		}
+	}
+	for _, file := range []string{"a-b/xl.meta", "part.9"} { // the survey finds the first, and only the copying the second
+		v.wantRefusal(acceptFile)
+		if !strings.Contains(lines, file) {
+			t.Fatalf("got %q, want %s in it", lines, file)
+		}
+		v.must(os.WriteFile(filepath.Join(v.dir, acceptFile), []byte(lines), 0o600))
+	}
+	v.must(v.start())
+	v.must(v.do("admin", "GET", "files/parts").Expect(404))
+	if note, want := v.note(), "only they have: object files/a-b, object files/parts"; !strings.HasSuffix(note, want) {
+		t.Errorf("got %q, want %q at its end", note, want)
+	}
+}
+
+func TestMinIOVolumeIsRefusedBeforeCopying(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	v.wantRefusal("for a copy of MinIO's objects", "mini.disk.capacity=20MB")
+	for format, want := range map[string]string{"xl": "several drives", "fs": `format "fs"`} {
+		v.must(os.WriteFile(v.dir+"/.minio.sys/format.json", []byte(`{"version":"1","format":"`+format+`"}`), 0o600))
+		v.wantRefusal(want)
+	}
+	if made, _ := filepath.Glob(v.dir + "/" + convertedFolder + "*"); made != nil {
+		t.Errorf("the refusals have left %v", made)
+	}
+}
+
+func TestWritesOfMinIOAreNoticed(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	v.must(err)
+	v.address = free.Addr().String()
+	v.must(free.Close())
+	v.onOutput = func(line string) {
+		if isAfterSurvey := strings.HasPrefix(line, "note on 1 unfinished upload"); isAfterSurvey {
+			v.writeAsMinIO("during")
+			for path, want := range map[string]int{"/minio/health/live": 200, "/minio/health/ready": 503, "/files/a-b": 503} {
+				if got := s3raw.StatusOf("http://" + v.address + path); got != want {
+					t.Errorf("%s during the conversion: got %d, want %d", path, got, want)
+				}
+			}
+		}
+	}
+	v.wantRefusal("stop MinIO, and start again")
+	v.onOutput = func(string) {}
+	v.must(v.start())
+	v.must(v.do("admin", "GET", "files/during").Expect(200))
+
+	v.writeAsMinIO("after")
+	advice.Status{Problems: func() (all []*ompb.Problem, _ error) {
+		status, err := v.store.Client().Status(t.Context())
+		for _, p := range status.Problems {
+			all = append(all, &ompb.Problem{Kind: p.Kind, Action: p.Action})
+			if p.Kind == "minio-has-written" && strings.Contains(fmt.Sprint(status.Notes), "rm -rf") {
+				t.Errorf("the status still advises a removal: %v", status.Notes)
+			}
+		}
+		return all, err
+	}}.Follow(t, advice.Quotes{"minio-has-written": ".mini-ozone/minio.json"}, func() {
+		v.must(os.Remove(v.dir + "/.mini-ozone/minio.json"))
+	})
+}
