@@ -33,6 +33,9 @@ func TestDeletionsFreeSpaceInAFullStore(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	all, ref := startNodes(t, s, 3), makeBucket(t, s)
+	for _, n := range all {
+		n.answerProbes() // the status advises no purge while a datanode is silent
+	}
 	const size = 20 << 20 // a tenth of each disk, and more than a datanode needs to take blocks again
 	for range 2 {
 		commit(t, s, ref, "k", leaseBlocks(t, s, 1, "THREE")[0], size)
