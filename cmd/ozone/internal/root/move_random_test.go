@@ -74,6 +74,67 @@ func TestMoveRandomChanges(t *testing.T) {
 	}
 }
 
+// After each round of random changes, the import of MinIO's folder gives the same store as the import of the running
+// server, and also the keys that MinIO's listings hide.
+func TestMoveRandomChangesFromFolder(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	dir := t.TempDir()
+	c := newChanger(t, startMinIOIn(t, dir, "MINIO_COMPRESSION_ENABLE=on", "MINIO_COMPRESSION_MIME_TYPES=text/*"))
+	c.lacksKMS = true
+	start := func() string {
+		return ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", moveRoot),
+			ozonetest.Set("mini.s3g.root.secret.key", moveSecret)).Endpoint()
+	}
+	imported := func(to string, from ...string) map[string]string {
+		keys := []string{"AWS_ACCESS_KEY_ID=" + moveRoot, "AWS_SECRET_ACCESS_KEY=" + moveSecret}
+		args := append([]string{"s3", "import", "-e", to, "--from"}, from...)
+		if r := runVariables(t, keys, args); r.code != 0 {
+			t.Errorf("round %d, from %s: %s", c.round, from[0], r)
+		}
+		return c.describe(to, true)
+	}
+	buckets := []string{"plain", "versions"}
+	const hidden = "text/hidden"
+	for range 3 {
+		c.change()
+		for _, bucket := range buckets {
+			c.putCompressed(dir, bucket, "text")
+			c.put(bucket, hidden)
+		}
+		viaFolder := start()
+		want := imported(start(), c.url, "--access-key", moveRoot, "--secret-key", moveSecret)
+		got := imported(viaFolder, dir)
+		for _, bucket := range buckets {
+			what := bucket + "/" + hidden
+			if want[what] != "" {
+				t.Fatalf("MinIO does not hide %s", what)
+			}
+			want[what] = asJSON(c.describeVersion(c.s3, &bucket, new(hidden), nil))
+			got[what] = asJSON(c.describeVersion(sdkClient(viaFolder, moveRoot, moveSecret), &bucket, new(hidden), nil))
+		}
+		for _, what := range slices.Sorted(maps.Keys(joined(want, got))) {
+			if got[what] != want[what] {
+				t.Errorf("round %d, %s:\nfrom the server %s\nfrom the folder %s", c.round, what, want[what], got[what])
+			}
+		}
+	}
+}
+
+// putCompressed stores a text of a random size, and checks in MinIO's folder that it was compressed.
+func (c *changer) putCompressed(dir, bucket, key string) {
+	var text []byte
+	for range pick(c, 1000, 30_000, 300_000) {
+		text = fmt.Appendln(text, "line", c.Uint32())
+	}
+	in := &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(text), ContentType: new("text/plain")}
+	c.must(c.s3.PutObject(c.t.Context(), in))
+	meta, err := os.ReadFile(filepath.Join(dir, bucket, key, "xl.meta"))
+	if !bytes.Contains(meta, []byte("X-Minio-Internal-compression")) {
+		c.t.Fatalf("MinIO has not compressed %s/%s (%v)", bucket, key, err)
+	}
+}
+
 func joined(a, b map[string]string) map[string]string {
 	all := maps.Clone(a)
 	maps.Copy(all, b)
@@ -96,6 +157,7 @@ type changer struct {
 	url         string
 	s3          *s3.Client
 	round       int
+	lacksKMS    bool               // the source cannot encrypt
 	credentials map[[2]string]bool // all access keys with all secrets that they ever had
 }
 
@@ -151,12 +213,19 @@ func (c *changer) change() {
 	}
 }
 
+func (c *changer) ifKMS(encryption types.ServerSideEncryption) types.ServerSideEncryption {
+	if c.lacksKMS {
+		return ""
+	}
+	return encryption
+}
+
 func (c *changer) put(bucket, key string) {
 	in := &s3.PutObjectInput{
 		Bucket: &bucket, Key: &key, Body: strings.NewReader(pick(c, "", "one", "two", "three")), ContentType: new(pick(c, "text/plain", "image/png")),
 		CacheControl: pick(c, nil, new("no-cache")), Metadata: pick(c, nil, map[string]string{"colour": pick(c, "red", "green")}),
 		Tagging: pick(c, nil, nil, new("keep=yes"), new("keep=no&a%20b=c")), ChecksumAlgorithm: pick(c, "", types.ChecksumAlgorithmCrc32, types.ChecksumAlgorithmSha256),
-		ServerSideEncryption: pick(c, "", "", types.ServerSideEncryptionAes256, types.ServerSideEncryptionAwsKms),
+		ServerSideEncryption: c.ifKMS(pick(c, "", "", types.ServerSideEncryptionAes256, types.ServerSideEncryptionAwsKms)),
 	}
 	if bucket == "locked" {
 		in.ChecksumAlgorithm = types.ChecksumAlgorithmCrc32c
@@ -167,7 +236,7 @@ func (c *changer) put(bucket, key string) {
 func (c *changer) putParts(bucket, key string) {
 	ctx, algorithm := c.t.Context(), pick(c, types.ChecksumAlgorithmCrc32, types.ChecksumAlgorithmSha256)
 	up, err := c.s3.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key, ChecksumAlgorithm: algorithm, ContentType: new("video/mp4"),
-		ServerSideEncryption: []types.ServerSideEncryption{"", types.ServerSideEncryptionAes256, types.ServerSideEncryptionAwsKms}[c.round]})
+		ServerSideEncryption: c.ifKMS([]types.ServerSideEncryption{"", types.ServerSideEncryptionAes256, types.ServerSideEncryptionAwsKms}[c.round])})
 	c.must(up, err)
 	var parts []types.CompletedPart
 	for i, size := range []int{5 << 20, 1 + c.IntN(100)} {

@@ -288,6 +288,11 @@ func TestMove(t *testing.T) {
 // startMinIO starts the program minio with targets for notifications, and returns its URL. It does not wait.
 func startMinIO(t *testing.T) string {
 	t.Helper()
+	return startMinIOIn(t, t.TempDir(), "MINIO_KMS_SECRET_KEY="+moveKey)
+}
+
+func startMinIOIn(t *testing.T, dir string, variables ...string) string {
+	t.Helper()
 	program, err := exec.LookPath("minio")
 	if err != nil {
 		t.Skip("minio is not installed")
@@ -299,13 +304,14 @@ func startMinIO(t *testing.T) string {
 	address := l.Addr().String()
 	_ = l.Close()
 	webhook, _ := hook(t)
-	server := exec.CommandContext(t.Context(), program, "server", t.TempDir(), "--address", address)
+	server := exec.CommandContext(t.Context(), program, "server", dir, "--address", address)
 	server.Env = []string{ // none of the user's certificates and variables
 		"HOME=" + t.TempDir(), "PATH=" + os.Getenv("PATH"), "MINIO_ROOT_USER=" + moveRoot, "MINIO_ROOT_PASSWORD=" + moveSecret,
-		"MINIO_CI_CD=1", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_KMS_SECRET_KEY=" + moveKey,
+		"MINIO_CI_CD=1", "MINIO_UPDATE=off", "MINIO_BROWSER=off",
 		"MINIO_NOTIFY_WEBHOOK_ENABLE_PRIMARY=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_PRIMARY=" + webhook,
 		"MINIO_NOTIFY_WEBHOOK_ENABLE_AUDIT=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_AUDIT=" + webhook,
 	}
+	server.Env = append(server.Env, variables...)
 	server.Stdout, server.Stderr = t.Output(), t.Output()
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
