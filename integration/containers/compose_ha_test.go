@@ -39,8 +39,7 @@ func startCompose(t *testing.T, dir string) *compose {
 func prepareCompose(t *testing.T, dir string, edit func([]byte) []byte) *compose {
 	t.Helper()
 	image := buildImage(t)
-	own := t.TempDir()
-	c := &compose{t: t, file: filepath.Join(own, "docker-compose.yaml"), project: "mini-ozone-test-" + strings.ToLower(rand.Text()[:8])}
+	c := newCompose(t)
 	text, err := os.ReadFile(filepath.Join("../..", "compose", dir, "docker-compose.yaml"))
 	check(t, err)
 	text = edit(text)
@@ -48,7 +47,14 @@ func prepareCompose(t *testing.T, dir string, edit func([]byte) []byte) *compose
 	check(t, os.WriteFile(c.file, text, 0o600))
 	conf, err := os.ReadFile(filepath.Join("../..", "compose", dir, "docker-config"))
 	check(t, err)
-	check(t, os.WriteFile(filepath.Join(own, "docker-config"), conf, 0o600))
+	c.write("docker-config", string(conf))
+	return c
+}
+
+// newCompose returns a project without files, which is removed after the test.
+func newCompose(t *testing.T) *compose {
+	own := t.TempDir()
+	c := &compose{t: t, file: filepath.Join(own, "docker-compose.yaml"), project: "mini-ozone-test-" + strings.ToLower(rand.Text()[:8])}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(c.try("logs", "--tail", "20"))
