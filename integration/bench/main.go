@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/bench/backup"
 	"github.com/mini-ozone/mini-ozone/integration/bench/capacity"
 	"github.com/mini-ozone/mini-ozone/integration/bench/compare"
+	"github.com/mini-ozone/mini-ozone/integration/bench/convert"
 	"github.com/mini-ozone/mini-ozone/integration/bench/erasure"
 	"github.com/mini-ozone/mini-ozone/integration/bench/fill"
 	"github.com/mini-ozone/mini-ozone/integration/bench/growth"
@@ -37,6 +38,7 @@ func benchmarks() []benchmark {
 		{"fill", fill.Run, "how full one upload makes empty disks, and the bytes written per byte"},
 		{"mixed", mixed.Run, "warp mixed on a small disk, with and without undo; needs warp"},
 		{"backup", backup.Run, "a backup and its restore over a slow link"},
+		{"convert", convert.Run, "the first start on a folder of MinIO, beside mc mirror; needs minio and mc"},
 	}
 }
 

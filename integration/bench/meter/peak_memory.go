@@ -9,6 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
+const samplePeriod = 20 * time.Millisecond
+
 // Memory returns the anonymous memory of the processes and of all their descendants in MiB.
 func Memory(roots ...int) int64 {
 	return anonymousPages(ProcessTree(roots...)) * int64(os.Getpagesize()) >> 20
@@ -17,17 +19,23 @@ func Memory(roots ...int) int64 {
 // WatchMemory samples the memory of the processes and of all their descendants until stop is called, which returns the
 // largest sum in MiB. Mapped files do not count, because the kernel can drop their pages.
 func WatchMemory(roots ...int) (stop func() int64) {
-	return watchMemory(func() []int { return ProcessTree(roots...) })
+	return watchMemory(samplePeriod, func() []int { return ProcessTree(roots...) })
 }
 
 // WatchMemory is like the function WatchMemory, for whichever processes are in the group.
 func (g Cgroup) WatchMemory() (stop func() int64) {
-	return watchMemory(func() []int { return readPIDs(filepath.Join(string(g), "cgroup.procs")) })
+	return watchMemory(samplePeriod, func() []int { return readPIDs(filepath.Join(string(g), "cgroup.procs")) })
 }
 
-func watchMemory(processes func() []int) (stop func() int64) {
+// WatchChildrenMemory is like WatchMemory, for all descendants of this process. It samples less often, because
+// a look at the threads of several programs takes processor time away from them.
+func WatchChildrenMemory() (stop func() int64) {
+	return watchMemory(10*samplePeriod, func() []int { return ProcessTree(os.Getpid())[1:] })
+}
+
+func watchMemory(period time.Duration, processes func() []int) (stop func() int64) {
 	var peak int64
-	stopSampling := ticks.Start(20*time.Millisecond, func(time.Time) {
+	stopSampling := ticks.Start(period, func(time.Time) {
 		peak = max(peak, anonymousPages(processes()))
 	})
 	return func() int64 {
