@@ -1,6 +1,7 @@
 package miniodisk
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/minio/highwayhash"
 	"github.com/tinylib/msgp/msgp"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -89,6 +91,30 @@ func TestErrorsNameTheFile(t *testing.T) {
 			}
 			check(t, errors.Join(os.Remove(path), os.Rename(aside, path)))
 		}
+	}
+}
+
+func TestStoredProtectionsAreFound(t *testing.T) {
+	dir := miniovolume.Unpack(t, miniovolume.Newer)
+	edit := func(old, sameLength string) {
+		path := dir + "/.minio.sys/config/config.json/xl.meta"
+		file, err := os.ReadFile(path)
+		check(t, err)
+		start := bytes.Index(file, []byte(`{"api"`))
+		text := bytes.Replace(file[start:], []byte(old), []byte(sameLength), 1)
+		sum := highwayhash.Sum(text, []byte(hashKey))
+		check(t, os.WriteFile(path, slices.Concat(file[:start-len(sum)], sum[:], text), 0o600))
+	}
+	edit(`"root_access","value":"on"},{"key":"sync_events"`, `"root_access","value":"off"},{"key":"sync_event"`)
+	edit(`"audit_webhook":{"_":[{"key":"enable","value":"off"`, `"audit_webhook":{"ab":[{"key":"enable","value":"on"`)
+	got, err := Folder(dir).ServerSettings()
+	check(t, err)
+	if want := []string{"MINIO_API_ROOT_ACCESS", "MINIO_AUDIT_WEBHOOK_ENABLE_ab"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	edit("{", "\x01")
+	if _, err := Open(dir); !errors.Is(err, errSealed) {
+		t.Errorf("with encrypted settings: got %v, want %v", err, errSealed)
 	}
 }
 
