@@ -124,7 +124,7 @@ func (c *content) beginNextPart() (err error) {
 		return err
 	}
 	c.plain = io.LimitedReader{R: c.stored, N: c.parts[0].Size}
-	if c.version.compressed {
+	if c.version.Compressed {
 		c.plain.R = s2.NewReader(c.stored, s2.ReaderAllocBlock(4<<10)) // the buffers grow as needed
 	}
 	c.parts = c.parts[1:]

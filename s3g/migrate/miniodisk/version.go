@@ -34,12 +34,13 @@ type Version struct {
 	Parts  []Part
 	// Unsupported says why only a running MinIO can serve the version, or is "".
 	Unsupported string
+	// Compressed versions that MinIO has copied can have a checksum in Header that is not that of their content.
+	Compressed bool
 
-	dir        string // with the xl.meta
-	dataDir    string // in dir, with a file for each part
-	inline     []byte // in place of the only part's file
-	blockSize  int64
-	compressed bool
+	dir       string // with the xl.meta
+	dataDir   string // in dir, with a file for each part
+	inline    []byte // in place of the only part's file
+	blockSize int64
 }
 
 // Part is a part of a multipart upload, or the whole content of another version.
@@ -153,8 +154,8 @@ func parseVersion(d *decoder) *Version {
 		return v
 	}
 
-	v.compressed = internal["compression"] != ""
-	if !v.compressed {
+	v.Compressed = internal["compression"] != ""
+	if !v.Compressed {
 		sizes = storedSizes
 	} else if size, err := strconv.ParseInt(internal["actual-size"], 10, 64); err == nil {
 		v.Size = size

@@ -75,6 +75,9 @@ func (o *objectImport) diffVersions(ctx context.Context, original, counterpart v
 		return versionDiff{}, err
 	}
 	diff := versionDiff{writtenByClient: !counterpartMeta.Replica}
+	if mayHaveWrongChecksum(originalMeta) {
+		originalMeta.Checksum = s3client.Checksum{}
+	}
 	diff.needNewCopy = originalMeta.FixedDifferences(counterpartMeta) // immutable metadata, such as Content-Type
 	diff.updatable, diff.updates = o.compareChangeable(ctx, originalMeta, counterpartMeta)
 	return diff, nil

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
@@ -196,7 +198,15 @@ func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error 
 
 	// If a client has written the object meanwhile, the preconditions fail.
 	put := func(body s3client.Body) error { return b.to.Put(ctx, metadata, body, job.preconditions) }
-	return mapToErrChanged(b.putWithProgress(body, put))
+	err = b.putWithProgress(body, put)
+	if job.Stored == nil || minio.ToErrorResponse(err).Code != "BadDigest" {
+		return mapToErrChanged(err)
+	}
+	if mayHaveWrongChecksum(job.version) {
+		job.Checksum = s3client.Checksum{}
+		return b.tryCopyWhole(ctx, job)
+	}
+	return s3client.Refusal(s3client.Describe(err)) // a folder would give the same bytes again
 }
 
 // putWithProgress passes a body to put, and adds its bytes to the progress. If put fails because the source could not

@@ -243,3 +243,11 @@ func (f folder) readPart(_ context.Context, v version, _ partLayout, index int) 
 	stored := v.Stored.(*miniodisk.Version)
 	return stored.Read(stored.Parts[index]), stored.Parts[index].Size, nil
 }
+
+// mayHaveWrongChecksum reports whether a version is worth copying without the checksum that S3 shows. Its blocks and
+// its MD5 are verified all the same.
+func mayHaveWrongChecksum(v version) bool {
+	stored, isInFolder := v.Stored.(*miniodisk.Version)
+	isCompressed := isInFolder && stored.Compressed
+	return isCompressed && v.Checksum.Value != ""
+}
