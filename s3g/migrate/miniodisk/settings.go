@@ -65,11 +65,13 @@ func (f Folder) BucketSettings(bucket string) (map[string][]byte, error) {
 	return settings, inFile(o.Versions[0].dir, d.err)
 }
 
-// serverSettings are the settings of "mc admin config set" that protect something, or connect MinIO to another service.
+// serverSettings are the settings of "mc admin config set" on which clients, other services or a protection depend.
 // A subsystem that ends with an underscore stands for several.
 var serverSettings = []struct{ subsystem, key, byDefault string }{
 	{"api", "root_access", "on"},
 	{"api", "cors_allow_origin", "*"},
+	{"site", "region", "us-east-1"},
+	{"region", "name", "us-east-1"},
 	{"policy_", "url", ""},
 	{"audit_", "enable", "off"},
 	{"notify_", "enable", "off"},
