@@ -68,16 +68,16 @@ func (f Folder) Buckets() (names []string, _ error) {
 }
 
 // Activity returns a value that changes whenever MinIO starts or writes, because it prepares each write in a temporary
-// folder. A copy of the volume may change the value too; Inventory.Fingerprint tells the two apart.
-func (f Folder) Activity() (times string) {
-	for _, name := range []string{"tmp", "tmp/.trash"} {
-		info, err := os.Lstat(filepath.Join(string(f), SystemFolder, name))
-		if err != nil {
-			return times + err.Error()
+// folder, and when a file is put into one of the buckets. A copy of the volume may change the value too;
+// Inventory.Fingerprint tells the two apart.
+func (f Folder) Activity() (sum int64) {
+	buckets, _ := f.Buckets() // what cannot be read changes the sum too
+	for _, name := range append(buckets, SystemFolder+"/tmp", SystemFolder+"/tmp/.trash") {
+		if info, err := os.Lstat(filepath.Join(string(f), name)); err == nil {
+			sum += info.ModTime().UnixNano()
 		}
-		times += fmt.Sprint(info.ModTime().UnixNano(), " ")
 	}
-	return times
+	return sum
 }
 
 // resolve returns the path of an existing file or folder, to which no symbolic link leads. The error wraps

@@ -17,6 +17,9 @@ import (
 // slashSuffix stands for the final slash of a key in the name of its directory.
 const slashSuffix = "__XLDIR__"
 
+// litter are the plain files that nobody would miss.
+var litter = []string{".DS_Store", ".gitkeep", ".gitignore", ".keep"}
+
 // Object is a key with its versions, the newest first.
 type Object struct {
 	Key      string
@@ -72,7 +75,7 @@ func (f Folder) Objects(bucket string) iter.Seq[Object] {
 type directory struct {
 	path, prefix string
 	children     []string // directories and links, with a final slash for slashSuffix
-	files        []string // but not xl.meta, nor hidden ones such as .DS_Store
+	files        []string // but not xl.meta, nor litter
 	isObject     bool
 }
 
@@ -101,7 +104,7 @@ func (d *directory) read() error {
 			case name == metaFile && !entry.IsDir():
 				d.isObject = true
 			case entry.Type().IsRegular():
-				if name[0] != '.' {
+				if !slices.Contains(litter, name) {
 					d.files = append(d.files, name)
 				}
 			case strings.HasSuffix(name, slashSuffix):

@@ -32,7 +32,7 @@ const (
 // conversion records what MinIO's folder had when it was converted.
 type conversion struct {
 	miniodisk.Inventory
-	Activity     string // when the folder was last found to have the fingerprint
+	Activity     int64  // when the folder was last found to have the fingerprint
 	DiskBytes    uint64 // 0: not measured yet
 	LeftOut      int
 	FirstLeftOut []string

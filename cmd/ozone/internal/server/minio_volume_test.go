@@ -263,3 +263,17 @@ func TestWritesOfMinIOAreNoticed(t *testing.T) {
 		v.must(os.Remove(v.dir + "/.mini-ozone/minio.json"))
 	})
 }
+
+func TestPlainFilesInAMinIOVolumeAreKept(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	v.must(os.WriteFile(v.dir+"/empty/.env", nil, 0o600))
+	v.must(v.start())
+	if note := v.note(); !strings.HasSuffix(note, "only they have: the plain file empty/.env") {
+		t.Errorf("got %q, want it to name the file", note)
+	}
+	v.must(os.WriteFile(v.dir+"/files/dump.sql", nil, 0o600))
+	testenv.Eventually(t, "a warning about the later file", func() bool {
+		status, _ := v.store.Client().Status(t.Context())
+		return strings.Contains(fmt.Sprint(status.Problems), "minio-has-written")
+	})
+}
