@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
+	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/miniodisk"
 )
 
@@ -78,8 +79,14 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 			continue
 		}
 		b := &bucketImport{importer: im, name: name}
+		if !buckets.ValidName(name) {
+			invalid := b.difference(Missing)
+			invalid.Reason = "S3 does not allow this name; rename or move the folder"
+			im.reportUnfixable(invalid)
+		}
 		if err := b.inspectSource(ctx); err != nil {
-			refuse(b.difference(Unchecked), err)
+			refuse(b.difference(Unchecked), fmt.Errorf("%w; accepting this leaves out all objects of the bucket. "+
+				"If the bucket needs neither versions nor settings, move that file away instead", err))
 			continue
 		}
 		for _, setting := range slices.Concat(bucketsetting.Imported()) {

@@ -93,7 +93,8 @@ func (i *importer) whyKeysUnsupported(user string) string {
 		return "its user " + user + " is missing or different here"
 	default:
 		return "its user " + user +
-			" does not exist here. If this is the administrator of MinIO, import from the running server"
+			" does not exist here. If this is the administrator of MinIO, import from the running server, " +
+			"or give the administrator here the same name"
 	}
 }
 
