@@ -292,6 +292,9 @@ func (im *importer) storeError(failed *store, err error) error {
 	if storeRefuses {
 		code = ozerr.PermissionDenied
 	}
+	if s3client.Status(err) == http.StatusInsufficientStorage {
+		code = ozerr.DiskFull
+	}
 
 	reason := s3client.Describe(err)
 	if isDestination := failed == im.to; isDestination {

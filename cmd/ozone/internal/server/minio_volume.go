@@ -45,6 +45,8 @@ const (
 	shownDifferences  = 100
 )
 
+var errFilledUp = errors.New("the disk has filled up during the conversion: free space, and start again")
+
 // storeFolder returns where the store is if the command line names only o.DataDir. If that folder has the data of a
 // MinIO, they are converted first, while probes answers on the address of S3.
 func storeFolder(ctx context.Context, o standalone.Options, env *environment, probes *probeServer,
@@ -76,6 +78,16 @@ func storeFolder(ctx context.Context, o standalone.Options, env *environment, pr
 		return "", cli.StartError(err, "stop MinIO first", "")
 	}
 	err = convert(ctx, folder, o, env, out)
+	if errors.Is(err, errFilledUp) && has[unfinishedFolder] {
+		// What earlier attempts had in flight takes space, which a store frees only after days.
+		fmt.Fprintln(out, "The disk is full, so the conversion discards its earlier attempts.")
+		if err = os.Remove(filepath.Join(dir, unfinishedFolder, recordFile)); err == nil {
+			err = convert(ctx, folder, o, env, out)
+		}
+	}
+	if errors.Is(err, errFilledUp) {
+		err = ozerr.Wrap(ozerr.DiskFull, err, "%s", dir)
+	}
 	if errors.Is(err, s3import.Incomplete) {
 		err = ozerr.New(s3import.Incomplete, "what the lines above name cannot be converted. To start without it, "+
 			"put these lines in %s; a line that ends with * stands for many", filepath.Join(dir, acceptFile))
@@ -168,6 +180,9 @@ func convert(ctx context.Context, folder miniodisk.Folder, o standalone.Options,
 	closeErr := store.Close()
 	if record.isOutdated(ctx, folder) && ctx.Err() == nil {
 		return ozerr.New(ozerr.Unavailable, "MinIO has written to %s meanwhile: stop MinIO, and start again", dir)
+	}
+	if errors.Is(err, ozerr.DiskFull) {
+		return errFilledUp
 	}
 	if err := cmp.Or(err, closeErr, ctx.Err()); err != nil {
 		return err

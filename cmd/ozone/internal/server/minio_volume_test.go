@@ -277,3 +277,16 @@ func TestPlainFilesInAMinIOVolumeAreKept(t *testing.T) {
 		return strings.Contains(fmt.Sprint(status.Problems), "minio-has-written")
 	})
 }
+
+func TestConversionDiscardsAnAttemptThatFillsTheDisk(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	parts, _ := filepath.Glob(v.dir + "/files/parts/*/part.9")
+	good, err := os.ReadFile(parts[0])
+	v.must(errors.Join(err, os.WriteFile(parts[0], make([]byte, len(good)), 0o600)))
+	const capacity = "mini.disk.capacity=100MB"
+	v.wantRefusal(acceptFile, capacity)
+	v.must(os.WriteFile(parts[0], good, 0o600))
+	v.must(os.WriteFile(filepath.Join(v.dir, unfinishedFolder, "dead bytes"), make([]byte, 80<<20), 0o600))
+	v.must(v.start(capacity))
+	v.wantAnswersOfMinIO()
+}
