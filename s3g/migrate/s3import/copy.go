@@ -2,6 +2,7 @@ package s3import
 
 import (
 	"context"
+	"crypto/md5"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -192,7 +193,12 @@ func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error 
 		return errNoDigest
 	}
 	body := s3client.Body{Reader: content, Size: job.Size}
-	if etagIsMD5 {
+	computesMD5 := b.hasOpaqueETags.Load()
+	if computesMD5 {
+		if body.MD5, err = b.computeMD5(ctx, job.version); err != nil {
+			return err
+		}
+	} else if etagIsMD5 {
 		body.MD5 = job.ETag
 	}
 
@@ -202,11 +208,28 @@ func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error 
 	if job.Stored == nil || minio.ToErrorResponse(err).Code != "BadDigest" {
 		return mapToErrChanged(err)
 	}
+	// Each block has passed MinIO's own checksum, so MinIO would serve exactly these bytes.
+	if !computesMD5 && strings.Contains(err.Error(), "MD5") {
+		b.hasOpaqueETags.Store(true) // or each such object would be written twice
+		return b.tryCopyWhole(ctx, job)
+	}
 	if mayHaveWrongChecksum(job.version) {
 		job.Checksum = s3client.Checksum{}
 		return b.tryCopyWhole(ctx, job)
 	}
 	return s3client.Refusal(s3client.Describe(err)) // a folder would give the same bytes again
+}
+
+// computeMD5 reads a version once more, because S3 takes no locked object without a digest.
+func (b *bucketImport) computeMD5(ctx context.Context, v version) (string, error) {
+	_, content, err := b.source.read(ctx, v)
+	if err != nil {
+		return "", err
+	}
+	defer content.Close()
+	sum := md5.New()
+	_, err = io.Copy(sum, content)
+	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
 // putWithProgress passes a body to put, and adds its bytes to the progress. If put fails because the source could not

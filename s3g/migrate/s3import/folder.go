@@ -9,7 +9,6 @@ import (
 	"iter"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -240,10 +239,7 @@ func (f folder) read(_ context.Context, v version) (version, io.ReadCloser, erro
 }
 
 func (f folder) findParts(_ context.Context, v version) (partLayout, error) {
-	count := len(v.Stored.(*miniodisk.Version).Parts)
-	// An ETag that ends with "-1" may be random, and a copy in one piece may have the ETag of its original's parts.
-	isOfParts := count > 1 && strings.HasSuffix(v.ETag, fmt.Sprint("-", count))
-	return partLayout{count: count, total: v.Size, opaqueETags: !isOfParts}, nil
+	return partLayout{count: len(v.Stored.(*miniodisk.Version).Parts), total: v.Size}, nil
 }
 
 func (f folder) readPart(_ context.Context, v version, _ partLayout, index int) (io.ReadCloser, int64, error) {
@@ -251,8 +247,8 @@ func (f folder) readPart(_ context.Context, v version, _ partLayout, index int) 
 	return stored.Read(stored.Parts[index]), stored.Parts[index].Size, nil
 }
 
-// mayHaveWrongChecksum reports whether a version is worth copying without the checksum that S3 shows. Its blocks and
-// its MD5 are verified all the same.
+// mayHaveWrongChecksum reports whether a version is worth copying without the checksum that S3 shows. Its blocks
+// are verified all the same.
 func mayHaveWrongChecksum(v version) bool {
 	stored, isInFolder := v.Stored.(*miniodisk.Version)
 	isCompressed := isInFolder && stored.Compressed

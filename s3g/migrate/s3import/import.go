@@ -91,6 +91,8 @@ type importer struct {
 	progress          *Progress
 	checking          bool            // this pass reports differences, and changes nothing
 	created           []*bucketImport // the buckets that this import has created
+	// hasOpaqueETags says that a folder has ETags which only look like MD5s, as after "minio server --no-compat".
+	hasOpaqueETags atomic.Bool
 
 	mu        sync.Mutex        // for Report, and:
 	failures  map[string]string // why the first pass has left differences, by their names

@@ -183,7 +183,8 @@ func (b *bucketImport) copyParts(ctx context.Context, job versionCopy, upload *s
 		return fmt.Errorf("the parts have %d bytes, the object has %d", total, job.Size)
 	}
 
-	if joinedETag(upload.Parts) == job.ETag {
+	hasVerifiedBlocks := job.Stored != nil
+	if hasVerifiedBlocks || joinedETag(upload.Parts) == job.ETag {
 		return nil
 	}
 	if layout.byPartNumber() && !layout.opaqueETags {

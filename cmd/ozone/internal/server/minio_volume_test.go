@@ -1,8 +1,10 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
@@ -289,4 +292,25 @@ func TestConversionDiscardsAnAttemptThatFillsTheDisk(t *testing.T) {
 	v.must(os.WriteFile(filepath.Join(v.dir, unfinishedFolder, "dead bytes"), make([]byte, 80<<20), 0o600))
 	v.must(v.start(capacity))
 	v.wantAnswersOfMinIO()
+}
+
+func TestMinIOVolumeWithWrongDigests(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	keys := []string{"files/a-b", "files/parts"}
+	for _, key := range keys { // as after "minio server --no-compat"
+		path := filepath.Join(v.dir, key, "xl.meta")
+		file, err := os.ReadFile(path)
+		v.must(err)
+		copy(file[bytes.Index(file, []byte("etag"))+6:], "00000000")
+		const start = 13
+		end := start + binary.BigEndian.Uint32(file[start-4:])
+		binary.BigEndian.PutUint32(file[end+1:], uint32(xxhash.Sum64(file[start:end])))
+		v.must(os.WriteFile(path, file, 0o600))
+	}
+	v.must(v.start())
+	for _, key := range keys {
+		if etag := v.do("admin", "GET", key).ETag(); !strings.HasPrefix(etag, "00000000") {
+			t.Errorf("%s has the ETag %q, want MinIO's", key, etag)
+		}
+	}
 }
