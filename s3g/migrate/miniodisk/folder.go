@@ -33,6 +33,9 @@ type Folder string
 func Open(path string) (Folder, error) {
 	f := Folder(path)
 	file, err := f.resolve(SystemFolder + "/format.json")
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("%w: name the complete folder of a MinIO, with its hidden files", err)
+	}
 	if err != nil {
 		return "", err
 	}
