@@ -1,6 +1,7 @@
 package s3import
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,12 +9,14 @@ import (
 	"io/fs"
 	"iter"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/miniodisk"
 )
@@ -187,8 +190,7 @@ func versionsOf(bucket string, o miniodisk.Object) (versions []version) {
 func (f folder) buckets(context.Context) ([]string, error) { return f.Buckets() }
 
 func (f folder) hasBucket(_ context.Context, name string) (bool, error) {
-	names, err := f.Buckets()
-	return slices.Contains(names, name), err
+	return presence.Exists(filepath.Join(string(f.Folder), name))
 }
 
 func (f folder) setting(ctx context.Context, bucket, name string) ([]byte, error) {
@@ -196,10 +198,8 @@ func (f folder) setting(ctx context.Context, bucket, name string) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	if all == nil {
-		if exists, _ := f.hasBucket(ctx, bucket); !exists {
-			return nil, fmt.Errorf("%s has no such bucket", f.Folder)
-		}
+	if exists, err := f.hasBucket(ctx, bucket); !exists {
+		return nil, cmp.Or(err, fmt.Errorf("%s has no such bucket", f.Folder))
 	}
 	if all[name] == nil {
 		return nil, nil
