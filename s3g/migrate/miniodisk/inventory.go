@@ -32,7 +32,7 @@ func (f Folder) TakeInventory(ctx context.Context, visit func(bucket string, o O
 		return all, err
 	}
 	for _, bucket := range all.Buckets {
-		if settings, _ := f.BucketSettings(bucket); len(settings) > 0 {
+		if settings, _ := f.BucketSettings(bucket); settings != nil {
 			fmt.Fprintln(fingerprint, bucket, settings)
 		}
 		for o := range f.Objects(bucket) {
