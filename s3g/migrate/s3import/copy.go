@@ -210,7 +210,7 @@ func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error 
 	}
 	// Each block has passed MinIO's own checksum, so MinIO would serve exactly these bytes.
 	if !computesMD5 && strings.Contains(err.Error(), "MD5") {
-		b.hasOpaqueETags.Store(true) // or each such object would be written twice
+		b.noteOpaqueETag(job.version)
 		return b.tryCopyWhole(ctx, job)
 	}
 	if mayHaveWrongChecksum(job.version) {

@@ -254,3 +254,11 @@ func mayHaveWrongChecksum(v version) bool {
 	isCompressed := isInFolder && stored.Compressed
 	return isCompressed && v.Checksum.Value != ""
 }
+
+// noteOpaqueETag stops taking the folder's ETags for MD5s, or each such object would be written twice.
+func (im *importer) noteOpaqueETag(v version) {
+	if !im.hasOpaqueETags.Swap(true) {
+		im.report(Difference{Kind: Note, Subject: "on object " + printable(v.Bucket+"/"+v.Key),
+			Reason: "its ETag is not its MD5, and others may not be either; they are copied as MinIO serves them"})
+	}
+}

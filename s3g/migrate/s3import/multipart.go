@@ -183,8 +183,11 @@ func (b *bucketImport) copyParts(ctx context.Context, job versionCopy, upload *s
 		return fmt.Errorf("the parts have %d bytes, the object has %d", total, job.Size)
 	}
 
-	hasVerifiedBlocks := job.Stored != nil
-	if hasVerifiedBlocks || joinedETag(upload.Parts) == job.ETag {
+	if joinedETag(upload.Parts) == job.ETag {
+		return nil
+	}
+	if hasVerifiedBlocks := job.Stored != nil; hasVerifiedBlocks {
+		b.noteOpaqueETag(job.version)
 		return nil
 	}
 	if layout.byPartNumber() && !layout.opaqueETags {
