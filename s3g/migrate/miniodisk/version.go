@@ -69,7 +69,9 @@ func parseMeta(dir string, file []byte) (versions []*Version, sum uint64, _ erro
 	}
 
 	index.err = outer.err
-	if index.number() > newestLayout || index.number() > newestLayout {
+	headerLayout := index.number()
+	bodyLayout := index.number()
+	if max(headerLayout, bodyLayout) > newestLayout {
 		index.fail("it has an unknown format")
 	}
 	for n := index.number(); n > 0 && index.err == nil; n-- {
