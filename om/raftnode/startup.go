@@ -19,6 +19,15 @@ func (n *Node) open() error {
 		return err
 	}
 
+	// raft founds a group in two writes: term 1, and the first entry. A node that died in between has never voted, and
+	// would never lead.
+	if isHalfFounded := stored == (storedState{currentTerm: 1}); isHalfFounded && n.cfg.Journal == nil {
+		if err := n.logs.votes.SetUint64([]byte(currentTermKey), 0); err != nil {
+			return err
+		}
+		stored = storedState{}
+	}
+
 	// Both of these consult the peers through om's ordinary RPCs, so they do not need raft's transport.
 	if stored.empty() {
 		err = n.bootstrapOrJoin()
