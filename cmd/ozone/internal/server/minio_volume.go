@@ -41,7 +41,7 @@ const (
 	conversionThreads = 32
 	conversionMemory  = 384 << 20 // the store's share; the rest of 512 MiB is for the names in MinIO's directories
 	progressInterval  = 10 * time.Second
-	bytesPerVersion   = 1024 // of metadata
+	bytesPerVersion   = 3072 // of metadata: in the log, in the tables, and during their compaction
 	shownDifferences  = 100
 )
 
