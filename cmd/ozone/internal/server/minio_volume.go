@@ -113,7 +113,8 @@ func convert(ctx context.Context, folder miniodisk.Folder, o standalone.Options,
 		return err
 	}
 
-	record := conversion{Activity: folder.Activity()}
+	var record conversion
+	activity := folder.Activity()
 	options := s3import.Options{Threads: conversionThreads, Overwrite: true, Exclusive: true}
 	options.Accept = strings.FieldsFunc(string(accepted), func(r rune) bool { return r == '\n' || r == '\r' })
 	overridden := map[string]bool{} // as in MinIO, a variable takes the place of a stored setting
@@ -178,7 +179,8 @@ func convert(ctx context.Context, folder miniodisk.Folder, o standalone.Options,
 	err = s3import.RunFromFolder(ctx, folder, options, &progress)
 	stopProgress()
 	closeErr := store.Close()
-	if record.isOutdated(ctx, folder) && ctx.Err() == nil {
+	hasWritten := folder.Activity() != activity && record.isOutdated(ctx, folder)
+	if hasWritten && ctx.Err() == nil {
 		return ozerr.New(ozerr.Unavailable, "MinIO has written to %s meanwhile: stop MinIO, and start again", dir)
 	}
 	if errors.Is(err, ozerr.DiskFull) {

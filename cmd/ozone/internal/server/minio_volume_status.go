@@ -27,13 +27,13 @@ import (
 const (
 	recordFile   = "minio.json" // in the store's folder
 	namedLeftOut = 5
+	// idleFactor is how many times longer the pause between two comparisons is than a comparison.
+	idleFactor = 200
 )
 
 // conversion records what MinIO's folder had when it was converted.
 type conversion struct {
 	miniodisk.Inventory
-	Activity     int64  // when the folder was last found to have the fingerprint
-	DiskBytes    uint64 // 0: not measured yet
 	LeftOut      int
 	FirstLeftOut []string
 }
@@ -59,19 +59,10 @@ func (c *conversion) leaveOut(count int, first string) {
 	}
 }
 
-// isOutdated reports whether MinIO's data differ from those that were converted, or cannot be compared. It reads all
-// metadata only if MinIO may have run.
+// isOutdated reports whether MinIO's data differ from those that were converted, or cannot be compared.
 func (c *conversion) isOutdated(ctx context.Context, folder miniodisk.Folder) bool {
-	activity := folder.Activity()
-	if activity == c.Activity {
-		return false
-	}
 	now, err := folder.TakeInventory(ctx, func(string, miniodisk.Object) {})
-	if err != nil || now.Fingerprint != c.Fingerprint {
-		return true
-	}
-	c.Activity = activity
-	return false
+	return err != nil || now.Fingerprint != c.Fingerprint
 }
 
 // folders returns the names of all that MinIO has made. As long as the last one exists, the others are known as its.
@@ -80,11 +71,12 @@ func (c *conversion) folders() []string {
 }
 
 // advice says whether and how to remove MinIO's files.
-func (c *conversion) advice(dir string) string {
-	text := fmt.Sprintf("MinIO's files in %s take %s. ", dir, humanize.IBytes(c.DiskBytes))
+func (c *conversion) advice(dir string, size uint64, compared time.Time) string {
+	text := fmt.Sprintf("MinIO's files in %s take %s. ", dir, humanize.IBytes(size))
 	if c.LeftOut == 0 {
 		quoted := "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
 		command := "cd " + quoted + " && rm -rf " + strings.Join(c.folders(), " ")
+		text += compared.UTC().Format("Nothing was added to their folders until 2006-01-02 15:04 UTC. ")
 		return text + "If you need no way back, remove them: " + command
 	}
 	text += "Keep them, because only they have: " + strings.Join(c.FirstLeftOut, ", ")
@@ -118,6 +110,12 @@ func watchMinIOFiles(ctx context.Context, c *client.Client, dir string) {
 		return
 	}
 	hasChanged := err != nil // in doubt, warn
+	var size uint64
+	for _, name := range record.folders() {
+		size += dirsize.Until(ctx, filepath.Join(dir, name))
+	}
+	var activity int64
+	var compared, due time.Time
 	for {
 		_, systemErr := os.Lstat(filepath.Join(dir, miniodisk.SystemFolder))
 		_, recordErr := os.Lstat(filepath.Join(store, recordFile))
@@ -126,22 +124,22 @@ func watchMinIOFiles(ctx context.Context, c *client.Client, dir string) {
 			return
 		}
 
-		isUnknown := folder.Activity() != record.Activity || record.DiskBytes == 0
-		if isUnknown && !hasChanged {
-			_ = c.ReportProblems(ctx, source, nil) // no advice while in doubt
+		// A plain file in a subfolder shows in no activity, so the comparison is also repeated from time to time.
+		wasActive := folder.Activity() != activity
+		isDue := wasActive || time.Now().After(due)
+		if isDue && !hasChanged {
+			if wasActive {
+				_ = c.ReportProblems(ctx, source, nil) // no advice while in doubt
+			}
+			activity = folder.Activity()
+			compared = time.Now()
 			hasChanged = record.isOutdated(ctx, folder)
-			record.DiskBytes = 0
-			for _, name := range record.folders() {
-				record.DiskBytes += dirsize.Until(ctx, filepath.Join(dir, name))
-			}
-			if ctx.Err() == nil && !hasChanged {
-				_ = record.write(store) // only saves the next start this work
-			}
+			due = time.Now().Add(idleFactor * time.Since(compared))
 		}
 		if hasChanged {
 			_ = c.ReportProblems(ctx, source, []problems.Found{{Kind: problems.MinIOHasWritten, Items: []string{dir}}})
-		} else if folder.Activity() == record.Activity {
-			_ = c.ReportNote(ctx, source, client.Note{Kind: "minio-files", Text: record.advice(dir)})
+		} else if folder.Activity() == activity {
+			_ = c.ReportNote(ctx, source, client.Note{Kind: "minio-files", Text: record.advice(dir, size, compared)})
 		}
 		if !ticks.Sleep(ctx, time.Second) {
 			return

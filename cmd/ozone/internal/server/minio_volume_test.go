@@ -274,7 +274,8 @@ func TestPlainFilesInAMinIOVolumeAreKept(t *testing.T) {
 	if note := v.note(); !strings.HasSuffix(note, "only they have: the plain file empty/.env") {
 		t.Errorf("got %q, want it to name the file", note)
 	}
-	v.must(os.WriteFile(v.dir+"/files/dump.sql", nil, 0o600))
+	v.must(os.WriteFile(v.dir+"/files/a/dump.sql", nil, 0o600))
+	v.must(v.start())
 	testenv.Eventually(t, "a warning about the later file", func() bool {
 		status, _ := v.store.Client().Status(t.Context())
 		return strings.Contains(fmt.Sprint(status.Problems), "minio-has-written")
