@@ -55,7 +55,7 @@ func folderBuckets(dir string) (buckets []s3buckets.Initial, nonEmpty []string, 
 		if !entry.IsDir() || !s3buckets.ValidName(name) || isDatanodeFolder(name) {
 			continue
 		}
-		if slices.Contains(ofMinIO, name) {
+		if ofMinIO[name] {
 			continue
 		}
 		folder := filepath.Join(dir, name)
@@ -114,7 +114,7 @@ func createAll(ctx context.Context, c *client.Client, dataDir, ownership string,
 		if err := bucket.CreateIfMissing(ctx, c, ownership); err != nil {
 			return err
 		}
-		if dataDir != "" && !slices.Contains(minioBuckets(dataDir), bucket.Name) {
+		if dataDir != "" && !minioBuckets(dataDir)[bucket.Name] {
 			// There may be no folder, because buckets can also be requested with MINIO_DEFAULT_BUCKETS.
 			_ = os.Remove(filepath.Join(dataDir, bucket.Name))
 		}

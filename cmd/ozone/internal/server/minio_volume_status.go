@@ -87,16 +87,20 @@ func (c *conversion) advice(dir string, size uint64, compared time.Time) string 
 }
 
 // minioBuckets returns the folders in dir that belong to MinIO. They must be neither removed nor made into buckets.
-func minioBuckets(dir string) []string {
+func minioBuckets(dir string) map[string]bool {
 	withSettings, err := os.ReadDir(filepath.Join(dir, miniodisk.SystemFolder, "buckets"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	record, _ := readConversion(filepath.Join(dir, convertedFolder)) // it adds the buckets that mkdir has made
-	for _, entry := range withSettings {
-		record.Buckets = append(record.Buckets, entry.Name())
+	names := map[string]bool{}
+	for _, name := range record.Buckets {
+		names[name] = true
 	}
-	return record.Buckets
+	for _, entry := range withSettings {
+		names[entry.Name()] = true
+	}
+	return names
 }
 
 // watchMinIOFiles keeps the status informed about the files of MinIO in dir, until they or their record are gone. A
