@@ -79,6 +79,10 @@ func storeFolder(ctx context.Context, o standalone.Options, env *environment, pr
 	}
 	err = convert(ctx, folder, o, env, out)
 	if errors.Is(err, errFilledUp) && has[unfinishedFolder] {
+		earlier, _ := readConversion(filepath.Join(dir, unfinishedFolder))
+		if err := checkSpace(o.Conf, dir, earlier.Inventory); err != nil {
+			return "", err // others have filled the disk, so a new beginning would not help
+		}
 		// What earlier attempts had in flight takes space, which a store frees only after days.
 		fmt.Fprintln(out, "The disk is full, so the conversion discards its earlier attempts.")
 		if err = os.Remove(filepath.Join(dir, unfinishedFolder, recordFile)); err == nil {
