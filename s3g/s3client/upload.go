@@ -34,7 +34,7 @@ func (s *Client) Begin(ctx context.Context, version Version) (*Upload, error) {
 	// date for an abandoned one. Complete sends the date instead.
 	r := s.datedRequest(version, http.MethodPost, "uploads")
 	r.Header.Del(api.SourceDateHeader)
-	version.addProperties(r.Header)
+	version.AddProperties(r.Header)
 
 	if sum := version.Checksum; sum.Value != "" {
 		r.Header.Set(checksumPrefix+"Algorithm", sum.Algorithm)

@@ -81,8 +81,8 @@ func (s *Client) datedRequest(v Version, method, document string) Request {
 	return r
 }
 
-// addProperties adds the content headers, metadata, storage class, locks and tags of v to the headers of a write.
-func (v Version) addProperties(h http.Header) {
+// AddProperties adds the content headers, metadata, storage class, locks and tags of v to the headers of a write.
+func (v Version) AddProperties(h http.Header) {
 	maps.Copy(h, v.ImmutableHeaders)
 	if v.StorageClass != "" {
 		h.Set("X-Amz-Storage-Class", v.StorageClass)
@@ -108,7 +108,7 @@ func (v Version) addProperties(h http.Header) {
 // removed again.
 func (s *Client) Put(ctx context.Context, v Version, body Body, conditions http.Header) error {
 	r := s.datedRequest(v, http.MethodPut, "")
-	v.addProperties(r.Header)
+	v.AddProperties(r.Header)
 	maps.Copy(r.Header, conditions)
 	body.Checksum = v.Checksum
 	body.addTo(&r)

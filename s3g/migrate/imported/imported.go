@@ -123,6 +123,11 @@ func (s Handlers) mayReplaceVersion(r *request.Request, on *request.Resource, ve
 // copies that follow it.
 const maxClockSkew = 15 * time.Minute
 
+// IsPlausibleDate reports whether an imported version may have this date.
+func IsPlausibleDate(t time.Time) bool {
+	return t.After(time.Unix(0, 0)) && !t.After(time.Now().Add(maxClockSkew))
+}
+
 // readOriginal reads the headers of an import.
 func readOriginal(r *request.Request) (*original, error) {
 	o := &original{
@@ -133,10 +138,9 @@ func readOriginal(r *request.Request) (*original, error) {
 	if date == "" {
 		return o, nil
 	}
-	isPlausible := func(t time.Time) bool { return t.After(time.Unix(0, 0)) && !t.After(time.Now().Add(maxClockSkew)) }
 	var err error
 	o.modified, err = time.Parse(time.RFC3339Nano, date)
-	if err != nil || !isPlausible(o.modified) {
+	if err != nil || !IsPlausibleDate(o.modified) {
 		return o, s3err.Argument("x-minio-source-mtime", request.Text(date),
 			"The date must be in the past and in the format of RFC 3339.")
 	}

@@ -134,7 +134,7 @@ func parseVersion(d *decoder) *Version {
 				sizes = d.numbers()
 			case "MetaUsr":
 				for name := range d.fields {
-					v.Header.Set(name, string(d.bytes()))
+					v.Header.Set(name, asServed(string(d.bytes())))
 				}
 			case "MetaSys":
 				for name := range d.fields {
@@ -172,6 +172,13 @@ func parseVersion(d *decoder) *Version {
 	}
 	v.setChecksum([]byte(internal["crc"]))
 	return v
+}
+
+// asServed returns a value as MinIO's HTTP server sends it. A browser's form can store line breaks and padding.
+func asServed(value string) string {
+	value = strings.ReplaceAll(value, "\r", " ")
+	value = strings.ReplaceAll(value, "\n", " ")
+	return strings.Trim(value, " \t")
 }
 
 func whyUnsupported(internal map[string]string) string {

@@ -8,17 +8,23 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
+	"golang.org/x/net/http/httpguts"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/imported"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/miniodisk"
+	s3request "github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
 // ServerSetting begins the line of a setting that MinIO keeps in its folder. The name of its variable follows.
@@ -29,11 +35,7 @@ const ServerSetting = Unsupported + " server setting "
 func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Progress) (miniodisk.Inventory, error) {
 	im := &importer{Options: o, progress: progress, checking: true, remaining: map[string]int{}}
 	im.useFolder(dir)
-	im.Report = func(d Difference) {
-		if !d.Accepted && o.Report != nil { // the import reports the others
-			o.Report(d)
-		}
-	}
+	im.Report = onlyRefusals(o.Report)
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	refuse := func(d Difference, err error) {
@@ -104,6 +106,7 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 		return inventory, err
 	}
 
+	im.Report = o.Report
 	if n := inventory.Uploads; n > 0 {
 		im.report(Difference{Kind: Note, Subject: "on " + english.Plural(n, "unfinished upload", ""),
 			Reason: "not copied"})
@@ -126,12 +129,31 @@ func RunFromFolder(ctx context.Context, dir miniodisk.Folder, options Options, p
 	if err := im.checkReachable(ctx); err != nil {
 		return err
 	}
+	if im.Exclusive { // only a store can tell which users it refuses, so ask before hours of copying
+		im.Report = onlyRefusals(options.Report)
+		if err := im.runPasses(func() error { return im.reconcileUsers(ctx) }); err != nil {
+			return err
+		}
+		im.Report = options.Report
+		im.checking = false
+		progress.InSecondPass.Store(false)
+	}
 	return im.runPasses(func() error {
 		if len(im.Buckets) == 0 {
 			im.reportServerSettings(dir)
 		}
 		return im.reconcileStores(ctx)
 	})
+}
+
+// onlyRefusals limits a report to what stops an import before the copying. The import's own check reports the rest.
+func onlyRefusals(report func(Difference)) func(Difference) {
+	return func(d Difference) {
+		isRefusal := !d.Accepted && d.Kind != Note
+		if isRefusal && report != nil {
+			report(d)
+		}
+	}
 }
 
 func (im *importer) useFolder(dir miniodisk.Folder) {
@@ -157,16 +179,36 @@ func (o *objectImport) obstacle(v version) (d Difference, err error) {
 	if !isInFolder {
 		return d, nil
 	}
+	reason := cmp.Or(stored.Unsupported, whyRefused(v))
 	if v.ID == "null" { // the survey does not know whether the bucket has versions, and must print the same line
 		v = version{}
 	}
-	if stored.Unsupported != "" {
-		return o.difference(Unsupported, v, stored.Unsupported), errors.ErrUnsupported
+	if reason != "" {
+		return o.difference(Unsupported, v, reason), errors.ErrUnsupported
 	}
 	if err := stored.CheckFiles(); err != nil {
 		return o.difference(Unchecked, v, err.Error()), err
 	}
 	return d, nil
+}
+
+// whyRefused applies the rules of the gateway to a version before the copying. It returns "" if the version passes.
+func whyRefused(v version) string {
+	if !imported.IsPlausibleDate(v.Date) {
+		return "it is dated " + v.Date.UTC().Format(time.RFC3339) + "; check the clock, or upload it to MinIO again"
+	}
+	const advice = " Change its metadata in MinIO"
+	header := http.Header{}
+	v.AddProperties(header)
+	for name, values := range header {
+		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(values[0]) {
+			return fmt.Sprintf("HTTP cannot carry its header %q.", name) + advice
+		}
+	}
+	if _, err := s3request.ParseMeta(&s3request.Request{Request: &http.Request{Header: header}}); err != nil {
+		return strings.TrimSuffix(err.Error(), ".") + "." + advice
+	}
+	return ""
 }
 
 // folder is the source and the settings in the folder of a MinIO. Its listings have all metadata.
