@@ -39,6 +39,8 @@ type Version struct {
 
 	Replica bool // an import or a replication has written the version, not a client
 
+	HasMinIOMetadata bool // there are x-minio-meta-* headers, which S3 does not know
+
 	Stored any // what a source that is no S3 store needs to read the version
 }
 
@@ -120,6 +122,9 @@ func (v Version) DescribedBy(h http.Header) Version {
 		isFixedHeader := slices.Contains(fixedHeaders, name) && values[0] != ""
 		if strings.HasPrefix(name, "X-Amz-Meta-") || isFixedHeader {
 			v.ImmutableHeaders.Set(name, strings.Join(values, ","))
+		}
+		if strings.HasPrefix(name, "X-Minio-Meta-") {
+			v.HasMinIOMetadata = true
 		}
 	}
 	for _, algorithm := range payload.Algorithms() {

@@ -75,12 +75,21 @@ func (o *objectImport) diffVersions(ctx context.Context, original, counterpart v
 		return versionDiff{}, err
 	}
 	diff := versionDiff{writtenByClient: !counterpartMeta.Replica}
+	o.reportMinIOMetadata(originalMeta)
 	if mayHaveWrongChecksum(originalMeta) {
 		originalMeta.Checksum = s3client.Checksum{}
 	}
 	diff.needNewCopy = originalMeta.FixedDifferences(counterpartMeta) // immutable metadata, such as Content-Type
 	diff.updatable, diff.updates = o.compareChangeable(ctx, originalMeta, counterpartMeta)
 	return diff, nil
+}
+
+func (o *objectImport) reportMinIOMetadata(original version) {
+	if original.HasMinIOMetadata {
+		d := o.difference(Unsupported, version{}, "the object is copied without its x-minio-meta-* headers")
+		d.Subject = "metadata of " + d.Subject
+		o.reportUnfixable(d)
+	}
 }
 
 // fixOrReportVersion makes the destination's version match the original, or reports how it differs.

@@ -65,6 +65,7 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 		for _, v := range versionsOf(bucket, stored) {
 			progress.Total.Add(1)
 			progress.TotalBytes.Add(v.Size)
+			found.reportMinIOMetadata(v)
 			if d, err := found.obstacle(v); errors.Is(err, fs.ErrPermission) {
 				refuse(d, err)
 			} else if err != nil {
