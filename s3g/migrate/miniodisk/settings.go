@@ -82,8 +82,11 @@ var serverSettings = []struct{ subsystem, key, byDefault string }{
 	{"etcd", "endpoints", ""},
 }
 
+// RegionVariable is the current one of MinIO's three names for the region.
+const RegionVariable = "MINIO_SITE_REGION"
+
 // ServerSettings returns those of the serverSettings that are in use, by the names of their variables, such as
-// MINIO_NOTIFY_WEBHOOK_ENABLE_primary.
+// MINIO_NOTIFY_WEBHOOK_ENABLE_primary. Only the region comes with "=" and its value, because others may be secret.
 func (f Folder) ServerSettings() (variables []string, _ error) {
 	var config map[string]map[string][]struct{ Key, Value string }
 	err := f.Object(SystemFolder, "config/config.json").decodeJSON(&config)
@@ -101,7 +104,11 @@ func (f Folder) ServerSettings() (variables []string, _ error) {
 				isChanged := values[s.key] != "" && values[s.key] != s.byDefault
 				if applies && isChanged {
 					name := strings.ToUpper("MINIO_"+subsystem+"_"+s.key) + "_" + target
-					variables = append(variables, strings.TrimSuffix(name, "__")) // the default target is "_"
+					name = strings.TrimSuffix(name, "__") // the default target is "_"
+					if s.byDefault == "us-east-1" {
+						name = RegionVariable + "=" + values[s.key]
+					}
+					variables = append(variables, name)
 				}
 			}
 		}

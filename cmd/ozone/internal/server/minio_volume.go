@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -121,13 +123,15 @@ func convert(ctx context.Context, folder miniodisk.Folder, o standalone.Options,
 	activity := folder.Activity()
 	options := s3import.Options{Threads: conversionThreads, Overwrite: true, Exclusive: true}
 	options.Accept = strings.FieldsFunc(string(accepted), func(r rune) bool { return r == '\n' || r == '\r' })
-	overridden := map[string]bool{} // as in MinIO, a variable takes the place of a stored setting
+	// As in MinIO, a variable takes the place of a stored setting.
+	region := miniodisk.RegionVariable + "=" + o.Conf.String("mini.s3g.region")
+	overridden := map[string]bool{s3import.ServerSetting + region: true}
 	for name := range env.read {
 		if env.values[name] != "" {
 			overridden[s3import.ServerSetting+name] = true
-			options.Accept = append(options.Accept, s3import.ServerSetting+name)
 		}
 	}
+	options.Accept = slices.AppendSeq(options.Accept, maps.Keys(overridden))
 	reported := 0
 	options.Report = func(d s3import.Difference) {
 		if overridden[d.Kind+" "+d.Subject] {
