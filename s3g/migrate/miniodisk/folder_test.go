@@ -107,9 +107,11 @@ func TestStoredProtectionsAreFound(t *testing.T) {
 	}
 	edit(`"root_access","value":"on"},{"key":"sync_events"`, `"root_access","value":"off"},{"key":"sync_event"`)
 	edit(`"audit_webhook":{"_":[{"key":"enable","value":"off"`, `"audit_webhook":{"ab":[{"key":"enable","value":"on"`)
+	edit(`{"key":"name","value":""}]},"scanner"`, `{"key":"name","value":"eu"}]},"scann"`)
 	got, err := Folder(dir).ServerSettings()
 	check(t, err)
-	if want := []string{"MINIO_API_ROOT_ACCESS", "MINIO_AUDIT_WEBHOOK_ENABLE_ab"}; !slices.Equal(got, want) {
+	want := []string{"MINIO_API_ROOT_ACCESS", "MINIO_AUDIT_WEBHOOK_ENABLE_ab", "MINIO_SITE_REGION=eu"}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	edit("{", "\x01")
@@ -122,7 +124,9 @@ func TestStoredProtectionsAreFound(t *testing.T) {
 func FuzzMeta(f *testing.F) {
 	const magic = "XL2 \x01\x00\x03\x00"
 	dir := miniovolume.Unpack(f, miniovolume.Newer)
-	for _, key := range []string{"files/headers", "files/packed-small.log", "files/parts", "files/checksum", "history/deleted"} {
+	for _, key := range []string{
+		"files/headers", "files/packed-small.log", "files/parts", "files/checksum", "history/deleted",
+	} {
 		file, err := os.ReadFile(filepath.Join(dir, key, metaFile))
 		check(f, err)
 		d := decoder{rest: file[len(magic):]}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -23,6 +24,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/miniovolume"
@@ -35,6 +37,7 @@ import (
 type volume struct {
 	*testing.T
 	dir, address string
+	root         string
 	store        watchedStore
 	onOutput     func(line string)
 }
@@ -58,10 +61,12 @@ func (v *volume) Write(line []byte) (int, error) {
 
 func (v *volume) start(defines ...string) error {
 	v.stop()
-	s := &cli.Session{Environment: cli.Environment{Err: v, Vars: []string{"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=admin-example"}}}
+	variables := []string{"MINIO_ROOT_USER=" + cmp.Or(v.root, "admin"), "MINIO_ROOT_PASSWORD=admin-example"}
+	s := &cli.Session{Environment: cli.Environment{Err: v, Vars: variables}}
 	c, err := start(v.Context(), s, testConfig(v.T, defines...), options{address: v.address}, []string{v.dir})
 	if err == nil {
-		v.store = watchedStore{c, ticks.Go(v.Context(), func(ctx context.Context) { watchMinIOFiles(ctx, c.Client(), v.dir) })}
+		watch := func(ctx context.Context) { watchMinIOFiles(ctx, c.Client(), v.dir) }
+		v.store = watchedStore{c, ticks.Go(v.Context(), watch)}
 		v.Cleanup(v.stop)
 	}
 	return err
@@ -205,7 +210,7 @@ func TestDamageInAMinIOVolumeCanBeAccepted(t *testing.T) {
 			lines += line
 		}
 	}
-	for _, file := range []string{"a-b/xl.meta", "part.9"} { // the survey finds the first, and only the copying the second
+	for _, file := range []string{"a-b/xl.meta", "part.9"} { // only the copying finds the second
 		v.wantRefusal(acceptFile)
 		if !strings.Contains(lines, file) {
 			t.Fatalf("got %q, want %s in it", lines, file)
@@ -240,7 +245,8 @@ func TestWritesOfMinIOAreNoticed(t *testing.T) {
 	v.onOutput = func(line string) {
 		if isAfterSurvey := strings.HasPrefix(line, "note on 1 unfinished upload"); isAfterSurvey {
 			v.writeAsMinIO("during")
-			for path, want := range map[string]int{"/minio/health/live": 200, "/minio/health/ready": 503, "/files/a-b": 503} {
+			statuses := map[string]int{"/minio/health/live": 200, "/minio/health/ready": 503, "/files/a-b": 503}
+			for path, want := range statuses {
 				if got := s3raw.StatusOf("http://" + v.address + path); got != want {
 					t.Errorf("%s during the conversion: got %d, want %d", path, got, want)
 				}
@@ -295,23 +301,69 @@ func TestConversionDiscardsAnAttemptThatFillsTheDisk(t *testing.T) {
 	v.wantAnswersOfMinIO()
 }
 
+// overwriteMeta writes over the description of a key, from where it has the given text, and corrects its checksum.
+func (v *volume) overwriteMeta(key, at, replacement string) {
+	path := filepath.Join(v.dir, "files", key, "xl.meta")
+	file, err := os.ReadFile(path)
+	v.must(err)
+	copy(file[bytes.Index(file, []byte(at)):], replacement)
+	const start = 13
+	end := start + binary.BigEndian.Uint32(file[start-4:])
+	binary.BigEndian.PutUint32(file[end+1:], uint32(xxhash.Sum64(file[start:end])))
+	v.must(os.WriteFile(path, file, 0o600))
+}
+
 func TestMinIOVolumeWithWrongDigests(t *testing.T) {
 	v := newVolume(t, miniovolume.Newer)
-	keys := []string{"files/a-b", "files/parts"}
-	for _, key := range keys { // as after "minio server --no-compat"
-		path := filepath.Join(v.dir, key, "xl.meta")
-		file, err := os.ReadFile(path)
-		v.must(err)
-		copy(file[bytes.Index(file, []byte("etag"))+6:], "00000000")
-		const start = 13
-		end := start + binary.BigEndian.Uint32(file[start-4:])
-		binary.BigEndian.PutUint32(file[end+1:], uint32(xxhash.Sum64(file[start:end])))
-		v.must(os.WriteFile(path, file, 0o600))
-	}
+	v.overwriteMeta("a-b", "etag", "etag\xd9\x2000000000") // as after "minio server --no-compat"
+	v.overwriteMeta("parts", "etag", "etag\xd9\x2200000000")
+	v.overwriteMeta("packed-small.log", "\xbcx-minio-internal-inline", "\xb4x-minio-internal-crc\xc4\x0c\x08wrong-crc32")
 	v.must(v.start())
-	for _, key := range keys {
+	for _, key := range []string{"files/a-b", "files/parts"} {
 		if etag := v.do("admin", "GET", key).ETag(); !strings.HasPrefix(etag, "00000000") {
 			t.Errorf("%s has the ETag %q, want MinIO's", key, etag)
 		}
 	}
+	v.must(v.do("admin", "GET", "files/packed-small.log").Expect(200))
+}
+
+func TestSurveyFindsOddMetadata(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	v.must(os.CopyFS(v.dir+"/files/tagged", os.DirFS(v.dir+"/files/headers")))
+	v.overwriteMeta("tagged", "a=b&c", "aws:c")
+	v.overwriteMeta("a-b", "MTime", "MTime\xd3\x70")
+	v.overwriteMeta("checksum", "binary/", "\x01")
+	v.overwriteMeta("headers", "X-Amz-Meta-", "X-Minio-Meta-")
+	v.overwriteMeta("headers", "attachment", " attach\nme")
+	var lines string
+	v.onOutput = func(line string) { lines += line }
+	v.wantRefusal(acceptFile)
+	for _, want := range []string{"System tags", "check the clock", "HTTP cannot carry", "x-minio-meta"} {
+		if !strings.Contains(lines, want) {
+			t.Errorf("got %q, want %q in it", lines, want)
+		}
+	}
+	if made, _ := filepath.Glob(v.dir + "/" + unfinishedFolder); made != nil {
+		t.Error("the refusal has come after the copying")
+	}
+	v.must(os.WriteFile(filepath.Join(v.dir, acceptFile), []byte(lines), 0o600))
+	v.must(v.start())
+	if got := v.do("admin", "GET", "files/headers").Header.Get("Content-Disposition"); got != "attach me" {
+		t.Errorf("got the disposition %q, want it as MinIO serves it", got)
+	}
+	if note := v.note(); !strings.Contains(note, "metadata of object files/headers") {
+		t.Errorf("got %q, want it to name the lost metadata", note)
+	}
+}
+
+func TestKeysOfARenamedRootAreRefusedBeforeCopying(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	v.root = "other"
+	v.wantRefusal(acceptFile)
+	if size := dirsize.Of(filepath.Join(v.dir, unfinishedFolder, "datanode-1")); size > 1<<20 {
+		t.Errorf("%d bytes were copied before the refusal", size)
+	}
+	v.root = "admin"
+	v.must(v.start())
+	v.wantAnswersOfMinIO()
 }
