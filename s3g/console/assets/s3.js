@@ -1,6 +1,7 @@
 // A client of the S3 API on the page's own origin.
 
 import { base64, hex, sha256, utf8 } from './hash.js';
+import { entriesOf, valueOf } from './list_response.js';
 import { queryString, presign, signHeaders } from './sigv4.js';
 import { build, children, parse, text } from './xml.js';
 
@@ -143,12 +144,8 @@ export class S3 {
     const query = { 'list-type': '2', prefix, 'max-keys': String(limit) };
     if (delimiter) query.delimiter = delimiter;
     if (token) query['continuation-token'] = token;
-    const doc = await this.#read({ bucket, query, signal });
-    return {
-      folders: children(doc, 'CommonPrefixes').map(p => text(p, 'Prefix')),
-      objects: children(doc, 'Contents').map(entry),
-      next: text(doc, 'NextContinuationToken'),
-    };
+    const xml = await (await this.send('GET', { bucket, query, signal })).text();
+    return { ...entriesOf(xml), next: valueOf(xml, 'NextContinuationToken') };
   }
 
   /**
@@ -161,12 +158,9 @@ export class S3 {
     if (delimiter) query.delimiter = delimiter;
     if (token) [query['key-marker'], query['version-id-marker']] = JSON.parse(token);
     if (!query['version-id-marker']) delete query['version-id-marker'];
-    const doc = await this.#read({ bucket, query, signal });
-    return {
-      folders: children(doc, 'CommonPrefixes').map(p => text(p, 'Prefix')),
-      objects: Array.from(doc.children).filter(e => e.localName === 'Version' || e.localName === 'DeleteMarker').map(entry),
-      next: text(doc, 'IsTruncated') === 'true' ? JSON.stringify([text(doc, 'NextKeyMarker'), text(doc, 'NextVersionIdMarker')]) : '',
-    };
+    const xml = await (await this.send('GET', { bucket, query, signal })).text();
+    const markers = [valueOf(xml, 'NextKeyMarker'), valueOf(xml, 'NextVersionIdMarker')];
+    return { ...entriesOf(xml), next: valueOf(xml, 'IsTruncated') === 'true' ? JSON.stringify(markers) : '' };
   }
 
   /** Deletes up to maxKeys objects or versions, and returns the delete markers that it added. */
@@ -199,11 +193,6 @@ export class S3 {
     return text(parse(await this.document({ bucket }, 'versioning')), 'Status');
   }
 }
-
-const entry = e => ({
-  key: text(e, 'Key'), size: Number(text(e, 'Size')), modified: text(e, 'LastModified'), version: text(e, 'VersionId'),
-  latest: text(e, 'IsLatest') === 'true', deleted: e.localName === 'DeleteMarker',
-});
 
 /** Adds the hash of the body, which documents need, to a request. */
 function withHash(target) {
