@@ -407,12 +407,14 @@ func versions(b *tab, s3 *s3raw.Client) {
 	closeChangedObject(b)
 }
 
-// closeChangedObject closes the dialog, and waits until the list is replaced. A click on the old one would be lost.
+// closeChangedObject closes the dialog, and waits until the list is refreshed. A click on an old row would be lost.
 func closeChangedObject(b *tab) {
 	b.t.Helper()
-	b.waits("(window.oldList = document.querySelector(%s)) !== null", "table.objects")
+	b.waits("(window.oldRows = document.querySelector(%s)) !== null", ".object-list")
+	see(b.t, b.ctx, chromedp.Evaluate[chromedp.Void](
+		"oldRows.addEventListener('rows', () => { window.oldRows = null; }, { once: true })"))
 	b.click("Close")
-	b.waits("![null, window.oldList].includes(document.querySelector(%s))", "table.objects")
+	b.waits("!window.oldRows && !!document.querySelector(%s)", "[data-state=done]")
 }
 
 // protection sets a legal hold on an object, which then cannot be deleted for good.

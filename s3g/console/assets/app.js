@@ -118,7 +118,7 @@ export class App {
   /** Shows the changed objects of the page. The rest of the page, the focus and the scroll position remain. */
   async refresh() {
     closeDialogs();
-    await (this.folder?.change() ?? this.show());
+    await (this.folder?.list.refresh() ?? this.show());
   }
 
   #page() {

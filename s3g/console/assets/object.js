@@ -20,7 +20,7 @@ export async function objectDialog(app, page) {
       iconButton('close', 'Close', () => dialog.close())), body));
   let changed = false;
   dialog.addEventListener('close', () => {
-    if (changed) app.folder?.change();
+    if (changed) app.folder?.list.refresh();
     if (new URLSearchParams(location.search).get('object') === key) history.replaceState(null, '', app.url({ ...page, object: '' }));
   });
   dialog.addEventListener('click', event => { if (event.target === dialog) dialog.close(); });

@@ -1,32 +1,34 @@
 // The objects of a bucket: the page of one folder.
 
 import { keyDialog } from './access_keys.js';
-import { ask, field, guard, h, icon, open, replace } from './dom.js';
-import { readFolder } from './listing.js';
+import { ask, field, guard, h, icon, iconButton, open } from './dom.js';
 import { objectDialog } from './object.js';
-import { objectTable } from './objecttable.js';
+import { ObjectList } from './object_list.js';
 import { isPublic, publicAccess, publicBadge, publicDialog } from './public_access.js';
 import { settingsPageActions } from './rights.js';
 import { endpoint } from './s3.js';
 import { undoDialog } from './undo.js';
 
-/** The number of rows that the list shows at first, and that "Show more" adds. */
-const step = 500;
-
 export async function objectsPage(app, page, signal) {
   const { bucket, prefix = '' } = page;
-  const view = { app, page: { ...page, object: '' }, bucket, prefix, rows: step, selected: new Set(), list: h('div') };
+  const view = { app, page: { ...page, object: '' }, bucket, prefix };
+  view.list = new ObjectList(view, signal);
   view.change = parameters => change(view, parameters);
   if (app.secure && app.may('s3:GetBucketPolicy')) {
     view.access = await publicAccess(app.s3, bucket, prefix).catch(() => null);
   }
-  [view.versioning] = await Promise.all([app.s3.versioning(bucket).catch(() => ''), fill(view, signal)]);
+  [view.versioning] = await Promise.all([app.s3.versioning(bucket).catch(() => ''), view.list.open()]);
+  if (signal.aborted) return [];
+  document.addEventListener('visibilitychange', () => {
+    const atRest = ['done', 'failed'].includes(view.list.state); // a search that the user has stopped stays so
+    if (!document.hidden && atRest) view.list.refresh();
+  }, { signal });
   app.folder = view;
   if (page.object) queueMicrotask(() => objectDialog(app, page));
   return [
     h('div', { class: 'head' }, crumbs(app, bucket, prefix),
       view.access && isPublic(view.access) && publicBadge(view.access), tabs(app, bucket, 'objects')),
-    toolbar(view), view.list,
+    toolbar(view), view.list.element,
   ];
 }
 
@@ -66,7 +68,13 @@ function toolbar(view) {
   });
   const tool = (symbol, label, onclick, type) =>
     h('button', { type: 'button', class: type, title: label, 'aria-label': label, onclick }, icon(symbol), h('span', { class: 'wide' }, label));
-  return h('div', { class: 'bar tools-row' }, search,
+  const isNewest = () => view.page.sort === 'newest';
+  const newest = h('button', { type: 'button', title: 'The latest uploads, including those in subfolders',
+    'aria-pressed': String(isNewest()), onclick: () => change(view, { sort: isNewest() ? '' : 'newest' }) },
+  icon('clock'), 'Newest first');
+  view.list.element.addEventListener('rows', () => newest.setAttribute('aria-pressed', isNewest()));
+  return h('div', { class: 'bar tools-row' }, search, newest,
+    iconButton('refresh', 'Refresh', () => view.list.refresh()),
     view.versioning && app.may('s3:ListBucketVersions') && h('label', { class: 'choice deleted' }, deleted, 'Show deleted'),
     h('span', { class: 'space' }), !app.visitor && tool('link', 'Connect', () => connect(app, bucket)),
     view.access && app.may('s3:PutBucketPolicy') &&
@@ -95,43 +103,12 @@ function connect(app, bucket) {
       h('button', { class: 'primary' }, 'Done')))));
 }
 
-/** Shows the list again, with other parameters if there are any. The rest of the page and the focus remain. */
-async function change(view, parameters) {
-  if (parameters) Object.assign(view, { page: { ...view.page, ...parameters }, rows: step });
+/** Shows the list with other parameters. The rest of the page and the focus remain. */
+function change(view, parameters) {
+  if (view.app.folder !== view) return; // the user has left while the search waited for more letters
+  view.page = { ...view.page, ...parameters };
   history.replaceState(null, '', view.app.url(view.page));
-  view.reading?.abort();
-  view.reading = new AbortController();
-  const { signal } = view.reading;
-  const { list } = view;
-  list.ariaBusy = 'true';
-  try {
-    await fill(view, signal);
-  } catch (error) {
-    if (!signal.aborted) view.list.replaceChildren(view.app.explain(error, '', () => change(view)));
-  }
-  if (!signal.aborted) list.ariaBusy = null;
-}
-
-/** Reads the folder and shows it. */
-async function fill(view, signal) {
-  const found = await readFolder(view.app.s3, view.page, view.rows, signal);
-  if (signal.aborted) return;
-  const more = () => {
-    view.rows += step;
-    const read = found.folders.length + found.objects.length;
-    if (found.next && view.rows > read) change(view);
-    else replace(view.list, objectTable(view, found, more));
-  };
-  replace(view.list, found.folders.length || found.objects.length ? objectTable(view, found, more) : [empty(view)]);
-}
-
-function empty({ app, prefix, page: { search } }) {
-  if (search) {
-    return h('div', { class: 'card empty' }, icon('search'), h('h2', {}, 'Nothing found'),
-      h('p', {}, 'No name here contains “', h('bdi', {}, search), '”.'));
-  }
-  return h('div', { class: 'card empty' }, icon('upload'), h('h2', {}, prefix ? 'This folder is empty' : 'This bucket is empty'),
-    app.may('s3:PutObject') && h('p', {}, 'Drop files or folders here, or choose “Upload files”.'));
+  view.list.restart();
 }
 
 function newFolder({ app, bucket, prefix }) {

@@ -1,65 +1,115 @@
 // The table of folders and objects, and what can be done with the selected ones.
 
-import { count, h, icon, iconButton, shortName, size, time } from './dom.js';
+import { count, h, icon, iconButton, replace, shortName, size, time } from './dom.js';
 import { deleteObjects, restore } from './delete.js';
 import { download, downloadArchive } from './download.js';
 import { folderSize } from './folder_size.js';
-import { most } from './listing.js';
 import { publicBadge } from './public_access.js';
 import { rename } from './rename.js';
 import { copyLink } from './share.js';
 
-/** Returns the elements for the first view.rows of the found folders and objects. more shows more of them. */
-export function objectTable(view, found, more) {
-  const { selected } = view, boxes = [];
-  const bar = h('div', { class: 'selection', role: 'status' });
-  const update = () => {
-    const chosen = boxes.filter(b => b.input.checked).map(b => b.key);
-    selected.clear();
-    chosen.forEach(key => selected.add(key));
-    all.checked = chosen.length === boxes.length && chosen.length > 0;
-    all.indeterminate = !all.checked && chosen.length > 0;
-    bar.replaceChildren(...actions(view, chosen));
-  };
-  const box = key => {
-    const label = `Select ${nameOf(view, key)}`;
-    const input = h('input', { type: 'checkbox', 'aria-label': label, checked: selected.has(key), onchange: update });
-    boxes.push({ input, key });
-    return h('td', { class: 'check' }, input);
-  };
+/**
+ * Returns the element of the table, and functions that update it. A row that has not changed stays in the document,
+ * so that an update loses no click, focus or scroll position.
+ */
+export function objectTable(view) {
+  const selected = new Set();
+  let rows = new Map(); // the entry and the element of each row, by all that the row shows
+  let shownPage;
   const all = h('input', { type: 'checkbox', 'aria-label': 'Select all', onchange: () => {
-    for (const { input } of boxes) input.checked = all.checked;
-    update();
+    selected.clear();
+    select(selectable().map(row => row.entry.key), all.checked);
   } });
-  const down = view.page.sort?.startsWith('-');
-  const row = e => typeof e === 'string' ? folderRow(view, e, box) : objectRow(view, e, box);
-  const entries = down ? [...found.objects, ...found.folders] : [...found.folders, ...found.objects];
-  const rows = entries.slice(0, view.rows).map(row);
-  update();
-  return [h('div', { class: 'card' }, h('table', { class: 'list objects' },
-    h('thead', {}, h('tr', {}, h('th', { class: 'check' }, all),
-      column(view, 'name', 'Name'), column(view, 'size', 'Size'), column(view, 'date', 'Modified'),
-      h('th', { class: 'tools' }, h('span', { class: 'hidden' }, 'Actions')))),
-    h('tbody', {}, rows)), bar), footer(view.page, found, rows.length, more)];
+  const head = h('tr');
+  const body = h('tbody');
+  const bar = h('div', { class: 'selection', role: 'status' });
+  const selectable = () => Array.from(rows.values()).filter(row => !row.entry.deleted);
+  const chosenKeys = () => selectable().map(row => row.entry.key).filter(key => selected.has(key));
+  const box = key => h('td', { class: 'check' }, h('input', { type: 'checkbox',
+    'aria-label': `Select ${nameOf(view, key)}`, onchange: event => select([key], event.target.checked) }));
+
+  function select(keys, checked) {
+    for (const key of keys) selected[checked ? 'add' : 'delete'](key);
+    showSelection();
+  }
+
+  let shownSelection;
+  function showSelection() {
+    const chosen = chosenKeys(); // an action never applies to something that has no row
+    for (const row of selectable()) row.element.querySelector('input').checked = selected.has(row.entry.key);
+    all.checked = chosen.length > 0 && chosen.length === selectable().length;
+    all.indeterminate = !all.checked && chosen.length > 0;
+    const selection = JSON.stringify(chosen);
+    if (selection !== shownSelection) bar.replaceChildren(...actions(view, chosen));
+    shownSelection = selection;
+  }
+
+  /** Shows entries. If they are final, selected keys that are not among them are forgotten. */
+  function show(entries, final) {
+    if (shownPage !== view.page) { // the links of the rows have the search and the order
+      shownPage = view.page;
+      rows.clear();
+      replace(head, [h('th', { class: 'check' }, all),
+        column(view, 'name', 'Name'), column(view, 'size', 'Size'), column(view, 'date', 'Modified'),
+        h('th', { class: 'tools' }, h('span', { class: 'hidden' }, 'Actions'))]);
+    }
+    rows = new Map(entries.map(entry => {
+      const id = JSON.stringify(entry);
+      const create = () => entry.folder ? folderRow(view, entry.key, box) : objectRow(view, entry, box);
+      return [id, rows.get(id) ?? { entry, element: create() }];
+    }));
+    setChildren(body, new Set(Array.from(rows.values(), row => row.element)));
+    element.hidden = !rows.size;
+    const chosen = chosenKeys();
+    if (final) selected.clear();
+    select(chosen, true);
+  }
+
+  /** Removes the sizes of folders. A listing does not tell whether they are still right. */
+  function forgetSizes() {
+    for (const { entry, element } of rows.values()) {
+      if (entry.folder) element.querySelector('.size').replaceWith(sizeCell(view, entry.key));
+    }
+  }
+
+  const element = h('div', { class: 'card' }, h('table', { class: 'list objects' }, h('thead', {}, head), body), bar);
+  return { element, show, forgetSizes };
+}
+
+/** Makes a set of elements the children of a parent, without moving those that are in their place. */
+function setChildren(parent, elements) {
+  for (const child of Array.from(parent.children)) if (!elements.has(child)) child.remove();
+  let following = parent.firstChild;
+  for (const element of elements) {
+    if (element === following) following = element.nextSibling;
+    else parent.insertBefore(element, following);
+  }
 }
 
 /** Returns the head of a column, which sorts the list. The largest and the newest objects come first. */
 function column(view, name, label) {
-  const sort = view.page.sort || 'name', up = sort === name, down = sort === `-${name}`;
+  const sort = view.page.sort === 'newest' ? '-date' : view.page.sort || 'name';
+  const up = sort === name;
+  const down = sort === `-${name}`;
   const next = name === 'name' ? up ? '-name' : '' : down ? name : `-${name}`;
   return h('th', { class: name, 'aria-sort': up ? 'ascending' : down && 'descending' },
     h('button', { type: 'button', class: 'sort', onclick: () => view.change({ sort: next }) }, label));
 }
 
 const nameOf = ({ prefix }, key) => key.slice(prefix.length);
+const folderName = (view, key) => nameOf(view, key).slice(0, -1) || '/';
 
-function folderRow({ app, page, bucket, prefix, access }, key, box) {
-  const name = nameOf({ prefix }, key).slice(0, -1) || '/';
+const sizeCell = (view, key) =>
+  h('td', { class: 'size' }, folderSize(view.app, view.bucket, key, folderName(view, key)));
+
+function folderRow(view, key, box) {
+  const { app, page, bucket, access } = view;
+  const name = folderName(view, key);
   const href = app.url({ bucket, prefix: key, deleted: page.deleted });
   const opened = access?.Folders.find(folder => folder.Prefix === key);
   return h('tr', {}, box(key),
     h('td', { class: 'name' }, icon('folder'), h('a', { href }, shortName(name)), opened && publicBadge(opened)),
-    h('td', { class: 'size' }, folderSize(app, bucket, key, name)),
+    sizeCell(view, key),
     h('td', { class: 'date' }), h('td', { class: 'tools' }));
 }
 
@@ -75,7 +125,7 @@ function objectRow(view, o, box) {
   }
   return h('tr', {}, box(o.key), h('td', { class: 'name' }, icon('file'), link),
     h('td', { class: 'size', title: count(o.size, 'byte') }, size(o.size)),
-    h('td', { class: 'date' }, time(o.modified)),
+    h('td', { class: 'date' }, time(o.modified, page.sort === 'newest' ? 'medium' : 'short')),
     h('td', { class: 'tools' }, app.may('s3:GetObject') && [
       iconButton('link', `Copy link to ${name}`, () => copyLink(app, target)),
       iconButton('download', `Download ${name}`, () => download(app, bucket, o.key))]));
@@ -98,19 +148,4 @@ function actions({ app, bucket, prefix }, chosen) {
     app.may('s3:DeleteObject') &&
       button('Delete', 'trash', () => deleteObjects(app, bucket, { keys, folders }), 'danger'),
   ].filter(Boolean);
-}
-
-/** Says how much of the folder the table shows. */
-function footer({ search, sort }, { folders, objects, next }, shown, more) {
-  const hidden = shown < folders.length + objects.length || (next && !search && !sort), limit = most.toLocaleString();
-  const number = [folders.length && count(folders.length, 'folder'), objects.length && count(objects.length, 'object')]
-    .filter(Boolean).join(', ');
-  const text = [
-    search ? `${number} found.` : !next && (hidden ? `${number}.` : number),
-    hidden && `The first ${shown.toLocaleString()} are shown.`,
-    next && search && `Only the first ${limit} names were searched, and all that begin with “${search}”.`,
-    next && sort && !search && `Only the first ${limit} names are sorted, because the folder has more.`,
-  ].filter(Boolean).join(' ');
-  return h('div', { class: 'foot' }, h('p', { class: 'dim', role: 'status' }, text),
-    hidden && h('button', { type: 'button', onclick: more }, 'Show more'));
 }
