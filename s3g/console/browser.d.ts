@@ -14,3 +14,7 @@ interface Window {
     createPolicy(name: string, rules: { createHTML(text: string): string }): { createHTML(text: string): string };
   };
 }
+
+declare class DecompressionStream extends TransformStream<Uint8Array, Uint8Array> {
+  constructor(format: 'gzip');
+}

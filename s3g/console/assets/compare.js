@@ -1,7 +1,8 @@
 // Comparing an old version of an object with the current one.
 
 import { h, iconButton, open, time } from './dom.js';
-import { isText, preview, readText } from './preview.js';
+import { isText, preview } from './preview.js';
+import { readText } from './read_text.js';
 
 const context = 3; // unchanged lines that are shown beside a change
 const limit = 4_000_000; // comparisons of lines
@@ -10,11 +11,16 @@ const limit = 4_000_000; // comparisons of lines
 export async function compareVersion(app, target, { version, modified }) {
   const old = { ...target, query: { versionId: version } };
   const [before, now] = await Promise.all([old, target].map(async t => ({ target: t, headers: (await app.s3.send('HEAD', t)).headers })));
-  const texts = isText(target.key, now.headers) && await Promise.all([before, now].map(v => readText(app.s3, v.target, Number(v.headers.get('content-length')))));
+  const parts = isText(target.key, now.headers) &&
+    await Promise.all([before, now].map(v => readText(app.s3, v.target, v.headers)));
+  const areTexts = parts && parts.every(part => part.text !== null);
   const picture = v => preview(app.s3, v.target, v.headers);
   const dialog = open(h('dialog', { class: 'wide-dialog compare', 'aria-labelledby': 'compare-title' },
     h('div', { class: 'title' }, h('h2', { id: 'compare-title' }, 'Changes since ', time(modified)), iconButton('close', 'Close the comparison', () => dialog.close())),
-    texts && !texts.includes(null) ? changes(...texts) : h('div', { class: 'both' }, h('figure', {}, h('figcaption', {}, 'Then'), picture(before)), h('figure', {}, h('figcaption', {}, 'Now'), picture(now)))));
+    areTexts && parts.some(part => !part.whole) && h('p', { class: 'warn' }, 'Only the beginnings were compared.'),
+    areTexts ? changes(parts[0].text, parts[1].text) : h('div', { class: 'both' },
+      h('figure', {}, h('figcaption', {}, 'Then'), picture(before)),
+      h('figure', {}, h('figcaption', {}, 'Now'), picture(now)))));
 }
 
 function changes(before, now) {

@@ -4,6 +4,7 @@ import { choice, count, field, h, icon, iconButton, notify, open, pairs, problem
 import { copyOntoItself } from './copy.js';
 import { deleteObjects } from './delete.js';
 import { download } from './download.js';
+import { objectSteps } from './object_steps.js';
 import { preview } from './preview.js';
 import { rename } from './rename.js';
 import { share } from './share.js';
@@ -11,27 +12,54 @@ import { versionsOf, versionTable } from './versions.js';
 import { build, children, parse, text } from './xml.js';
 
 /** Opens the dialog of page.object. Closing it returns to the list. */
-export async function objectDialog(app, page) {
-  const { bucket, object: key } = page;
-  const target = { bucket, key };
-  const body = h('div', { class: 'body' });
-  const dialog = open(h('dialog', { class: 'drawer', 'aria-labelledby': 'object-name' },
-    h('div', { class: 'title' }, h('h2', { id: 'object-name', tabindex: '-1', autofocus: true }, h('bdi', {}, key.split('/').pop() || key)),
-      iconButton('close', 'Close', () => dialog.close())), body));
+export function objectDialog(app, page) {
+  const { list } = app.folder;
+  let key = page.object;
   let changed = false;
+  const heading = h('h2', { id: 'object-name', tabindex: '-1', autofocus: true });
+  const dialog = h('dialog', { class: 'drawer', 'aria-labelledby': 'object-name' });
+  const larger = iconButton('expand', 'Larger view', toggleSize);
+  larger.ariaPressed = 'false';
+  let body = h('div');
+  dialog.append(h('div', { class: 'title' }, heading, h('div', { class: 'controls' },
+    objectSteps(list, dialog, key, show), larger, iconButton('close', 'Close', () => dialog.close()))), body);
+
+  function toggleSize() {
+    larger.ariaPressed = String(dialog.classList.toggle('large'));
+    body.querySelector('.preview pre')?.focus({ preventScroll: true }); // so that the keyboard scrolls it
+  }
+  function show(object) {
+    key = object;
+    history.replaceState(null, '', app.url({ ...page, object }));
+    heading.replaceChildren(h('bdi', {}, key.split('/').pop() || key));
+    if (body.contains(document.activeElement)) heading.focus();
+    // Each object has an element of its own, so a late response cannot appear under another name.
+    const old = body;
+    body = objectBody(app, { bucket: page.bucket, key }, toggleSize, () => { changed = true; });
+    old.replaceWith(body);
+  }
   dialog.addEventListener('close', () => {
-    if (changed) app.folder?.list.refresh();
-    if (new URLSearchParams(location.search).get('object') === key) history.replaceState(null, '', app.url({ ...page, object: '' }));
+    if (changed) list.refresh();
+    const isInURL = new URLSearchParams(location.search).get('object') === key;
+    if (isInURL) history.replaceState(null, '', app.url({ ...page, object: '' }));
   });
   dialog.addEventListener('click', event => { if (event.target === dialog) dialog.close(); });
+  show(key);
+  open(dialog);
+}
+
+/** Returns the element that loads and shows an object. changed runs when the user has changed the object. */
+function objectBody(app, target, enlarge, changed) {
+  const body = h('div', { class: 'body' });
   const update = () => {
-    changed = true;
+    changed();
     return show();
   };
   const show = async () => {
     try {
       const { headers } = await app.s3.send('HEAD', target);
-      body.replaceChildren(actions(app, target), preview(app.s3, target, headers), properties(key, headers),
+      body.replaceChildren(actions(app, target), preview(app.s3, target, headers, enlarge),
+        properties(target.key, headers),
         section('Share', () => share(app, target)), ...app.visitor ? [] : [
           app.may('s3:ListBucketVersions') && section('Versions', () => versionTable(app, target, update)),
           app.may('s3:GetObjectTagging') && section('Tags', () => tags(app, target)),
@@ -43,7 +71,8 @@ export async function objectDialog(app, page) {
         : [h('p', {}, 'This object has been deleted.'), section('Versions', () => versionTable(app, target, update), true)]);
     }
   };
-  await show();
+  show();
+  return body;
 }
 
 function actions(app, { bucket, key }) {

@@ -1,9 +1,9 @@
 // Previews of objects. Text is shown as text, and media elements never run scripts. The type of
 // everything else is fixed in the request, so that no object is opened as a web page.
 
-import { h, problem, size } from './dom.js';
+import { h } from './dom.js';
+import { showText } from './text_preview.js';
 
-const textLimit = 256 << 10;
 const valid = 12 * 3600; // seconds, for links in players
 
 const types = {
@@ -26,11 +26,14 @@ function mediaType(key, type) {
 export const isText = (key, headers) => !mediaType(key, headers.get('content-type') ?? '');
 
 /** Returns an element that shows the object, or one of its versions if target.query has a versionId. */
-export function preview(s3, target, headers) {
+export function preview(s3, target, headers, enlarge) {
   const declared = headers.get('content-type') ?? '', type = mediaType(target.key, declared), name = target.key.split('/').pop();
   const box = h('div', { class: 'preview' });
   const frame = type === 'application/pdf';
-  if (frame && !s3.overrides && declared !== type) return h('p', { class: 'dim' }, 'There is no preview of this type.'); // it could be HTML
+  if (frame && !s3.overrides && declared !== type) { // it could be HTML
+    box.append(h('p', { class: 'dim' }, 'There is no preview of this type.'));
+    return box;
+  }
   const query = { ...target.query, 'response-content-type': type };
   if (!frame) query['response-content-disposition'] = 'attachment'; // “Open in a new tab” must not run the scripts of an SVG
   const src = type && s3.link({ ...target, query }, valid);
@@ -40,33 +43,7 @@ export function preview(s3, target, headers) {
     case 'audio': box.append(h('audio', { src, controls: true, preload: 'metadata', 'aria-label': name, onerror: failed })); break;
     case 'video': box.append(h('video', { src, controls: true, preload: 'metadata', 'aria-label': name, onerror: failed })); break;
     case 'application': box.append(h('iframe', { src, title: name })); break;
-    default: showText(s3, target, Number(headers.get('content-length')), box);
+    default: showText(s3, target, headers, box, enlarge);
   }
   return box;
-}
-
-/** Returns the beginning of an object whose size is bytes, null if it is not text. */
-export async function readText(s3, target, bytes) {
-  if (!bytes) return '';
-  const response = await s3.send('GET', { ...target, headers: { range: `bytes=0-${textLimit - 1}` } });
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(await response.arrayBuffer(), { stream: true }); // the end may be half a character
-    return text.includes('\0') ? null : text;
-  } catch (error) {
-    if (error instanceof TypeError) return null;
-    throw error;
-  }
-}
-
-/** Shows the beginning of an object if it is text. */
-async function showText(s3, target, bytes, box) {
-  const say = text => box.replaceChildren(h('p', { class: 'dim' }, text));
-  if (!bytes) return say('The object is empty.');
-  try {
-    const text = await readText(s3, target, bytes);
-    if (text === null) return say('There is no preview of this type.');
-    box.replaceChildren(h('pre', { tabindex: '0', 'aria-label': 'Content' }, text), bytes > textLimit && h('p', { class: 'dim' }, `The first ${size(textLimit)}`) || '');
-  } catch (error) {
-    box.replaceChildren(problem(error));
-  }
 }
