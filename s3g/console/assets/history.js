@@ -2,6 +2,7 @@
 
 import { ask, count, field, h, icon, iconButton, select, shortName, size, svg, time } from './dom.js';
 import { download } from './download.js';
+import { fileIcon } from './file_icon.js';
 import { readFolder } from './listing.js';
 import { crumbs, tabs } from './objects.js';
 import { changeSetsOf, duration, earliest, isTime, localValue, pointInTimeOf, undoDialog } from './undo.js';
@@ -98,7 +99,7 @@ function table(view, root, { folders, objects, next }) {
   const folderRow = key => h('tr', {}, h('td', { class: 'name' }, icon('folder'),
     h('a', { href: app.url({ bucket, view: 'history', prefix: key.slice(root.length), at }) }, shortName(nameOf(key).slice(0, -1) || '/'))),
   h('td', { class: 'size' }), h('td', { class: 'date' }), h('td', { class: 'tools' }));
-  const objectRow = o => h('tr', {}, h('td', { class: 'name' }, icon('file'), shortName(nameOf(o.key))),
+  const objectRow = o => h('tr', {}, h('td', { class: 'name' }, fileIcon(o.key), shortName(nameOf(o.key))),
     h('td', { class: 'size', title: count(o.size, 'byte') }, size(o.size)), h('td', { class: 'date' }, time(o.modified)),
     h('td', { class: 'tools' }, iconButton('download', `Download ${nameOf(o.key)}`, () => download(app, bucket, o.key))));
   const more = () => { view.rows += step; fill(view); };

@@ -39,7 +39,8 @@ export function crumbs(app, bucket, prefix, page = {}) {
     ...folders.map((name, i) => [name || '/', { bucket, prefix: folders.slice(0, i + 1).join('/') + '/', ...page }])];
   const [here] = links.pop();
   return h('nav', { 'aria-label': 'Breadcrumb' }, h('ol', { class: 'crumbs' },
-    links.map(([name, target]) => h('li', {}, h('a', { href: app.url(target) }, h('bdi', {}, name)))),
+    links.map(([name, target], i) =>
+      h('li', { class: i === 0 && 'root' }, h('a', { href: app.url(target) }, h('bdi', {}, name)))),
     h('li', {}, h('h1', {}, h('bdi', {}, here)))));
 }
 
@@ -67,22 +68,30 @@ function toolbar(view) {
     input.value = '';
   });
   const tool = (symbol, label, onclick, type) =>
-    h('button', { type: 'button', class: type, title: label, 'aria-label': label, onclick }, icon(symbol), h('span', { class: 'wide' }, label));
+    h('button', { type: 'button', class: type, onclick }, icon(symbol), label);
   const isNewest = () => view.page.sort === 'newest';
   const newest = h('button', { type: 'button', title: 'The latest uploads, including those in subfolders',
     'aria-pressed': String(isNewest()), onclick: () => change(view, { sort: isNewest() ? '' : 'newest' }) },
   icon('clock'), 'Newest first');
   view.list.element.addEventListener('rows', () => newest.setAttribute('aria-pressed', isNewest()));
-  return h('div', { class: 'bar tools-row' }, search, newest,
-    iconButton('refresh', 'Refresh', () => view.list.refresh()),
-    view.versioning && app.may('s3:ListBucketVersions') && h('label', { class: 'choice deleted' }, deleted, 'Show deleted'),
-    h('span', { class: 'space' }), !app.visitor && tool('link', 'Connect', () => connect(app, bucket)),
+  const actions = h('div', { class: 'folder-actions' },
+    view.versioning && app.may('s3:ListBucketVersions') && h('label', { class: 'choice' }, deleted, 'Show deleted'),
+    !app.visitor && tool('plug', 'Connect', () => connect(app, bucket)),
     view.access && app.may('s3:PutBucketPolicy') &&
       tool('globe', 'Public access…', () => guard(() => publicDialog(app, bucket, prefix))),
     app.may('ozone:Undo') && tool('undo', 'Undo…', () => undoDialog(app, bucket, prefix)),
     app.may('s3:PutObject') && [
-      tool('folder', 'New folder', () => newFolder(view)), tool('upload', 'Upload folder', () => folder.click(), 'wide'),
+      tool('folder', 'New folder', () => newFolder(view)),
+      tool('upload', 'Upload folder', () => folder.click(), 'wide'),
       tool('upload', 'Upload files', () => files.click(), 'primary'), files, folder]);
+  // On a phone, the actions are folded so that the objects begin higher up.
+  const unfold = iconButton('menu', 'Upload and other actions', () => {
+    unfold.ariaExpanded = String(unfold.ariaExpanded !== 'true');
+  });
+  const isEmpty = !view.list.entries.length && !page.search; // then the page says to choose “Upload files”
+  unfold.ariaExpanded = String(isEmpty);
+  return h('div', { class: 'bar tools-row' }, search, newest,
+    iconButton('refresh', 'Refresh', () => view.list.refresh()), actions.firstElementChild && [unfold, actions]);
 }
 
 /** Shows what programs need to use the bucket. */

@@ -3,6 +3,7 @@
 import { count, h, icon, iconButton, replace, shortName, size, time } from './dom.js';
 import { deleteObjects, restore } from './delete.js';
 import { download, downloadArchive } from './download.js';
+import { fileIcon } from './file_icon.js';
 import { folderSize } from './folder_size.js';
 import { publicBadge } from './public_access.js';
 import { rename } from './rename.js';
@@ -118,12 +119,12 @@ function objectRow(view, o, box) {
   const link = h('a', { href: app.url({ ...page, object: o.key }) }, shortName(name));
   if (o.deleted) {
     return h('tr', { class: 'deleted' }, h('td', { class: 'check' }),
-      h('td', { class: 'name' }, icon('file'), link, h('span', { class: 'badge' }, 'Deleted')),
+      h('td', { class: 'name' }, fileIcon(o.key), link, h('span', { class: 'badge' }, 'Deleted')),
       h('td', { class: 'size' }), h('td', { class: 'date' }, time(o.modified)),
       h('td', { class: 'tools' }, app.may('s3:DeleteObjectVersion') &&
         iconButton('undo', `Restore ${name}`, () => restore(app, bucket, [o]))));
   }
-  return h('tr', {}, box(o.key), h('td', { class: 'name' }, icon('file'), link),
+  return h('tr', {}, box(o.key), h('td', { class: 'name' }, fileIcon(o.key), link),
     h('td', { class: 'size', title: count(o.size, 'byte') }, size(o.size)),
     h('td', { class: 'date' }, time(o.modified, page.sort === 'newest' ? 'medium' : 'short')),
     h('td', { class: 'tools' }, app.may('s3:GetObject') && [
