@@ -230,11 +230,7 @@ func (g *gateway) logRequest(o *request.Outcome) {
 		e = e.Bool("broken", true)
 	}
 	if o.Err != nil {
-		code := request.Translate(r, o.Err).Code
-		reason := o.Err.Error()
-		if quotesCredentials := strings.HasPrefix(code, "Authorization"); quotesCredentials {
-			reason, _, _ = strings.Cut(reason, `"`)
-		}
+		code, reason := o.Failure()
 		e = e.Str("code", code).Str("error", reason)
 	}
 	e.Msg("request")

@@ -2,6 +2,7 @@ package request
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
@@ -96,6 +97,19 @@ func (o *Outcome) Deleted(results []Deletion) { o.Deletions = results }
 
 // Failed implements Recorder.
 func (o *Outcome) Failed(err error) { o.Err = err }
+
+// Failure returns the S3 code and the text of the request's error, without credentials; both are "" after a success.
+func (o *Outcome) Failure() (code, reason string) {
+	if o.Err == nil {
+		return "", ""
+	}
+	code = Translate(o.Request, o.Err).Code
+	reason = o.Err.Error()
+	if quotesCredentials := strings.HasPrefix(code, "Authorization"); quotesCredentials {
+		reason, _, _ = strings.Cut(reason, `"`)
+	}
+	return code, reason
+}
 
 // Deny returns AccessDenied, and records the reason for the audit log.
 func (r *Request) Deny(reason string) *s3err.Error {

@@ -113,10 +113,7 @@ func traceEntry(o *request.Outcome) any {
 	w := o.Response
 	took := o.Took
 	type object = map[string]any
-	failure := ""
-	if o.Err != nil {
-		failure = o.Err.Error()
-	}
+	_, failure := o.Failure()
 	untilFirstByte := time.Duration(0)
 	if !w.Started.IsZero() {
 		untilFirstByte = w.Started.Sub(r.Start)
