@@ -2,6 +2,7 @@ package admin
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -18,7 +19,7 @@ type traceStream struct{}
 func trace(*call) (any, error) { return traceStream{}, nil }
 
 // AddRequest sends a request that has ended to those who follow the requests.
-func (s *Service) AddRequest(o *request.Outcome) { s.followers.add(o) }
+func (s *Service) AddRequest(o *request.Outcome) { s.followers.add(o, s.Access.Secure) }
 
 // EndStreams ends the streams of requests, which would keep the gateway from stopping.
 func (s *Service) EndStreams() { s.followers.end() }
@@ -36,6 +37,7 @@ const (
 type follower struct {
 	onlyFailed bool
 	unsent     atomic.Int64 // bytes
+	missed     atomic.Int64 // requests, since the follower was last told
 }
 
 // followers are the callers who follow the requests to this gateway with "mc admin trace".
@@ -80,11 +82,11 @@ func (s *followers) end() {
 }
 
 // add sends a request that has ended to the callers of "mc admin trace".
-func (s *followers) add(o *request.Outcome) {
+func (s *followers) add(o *request.Outcome, secure bool) {
 	if !s.hasFollowers.Load() {
 		return
 	}
-	line, err := json.Marshal(traceEntry(o))
+	line, err := json.Marshal(traceEntry(o, secure))
 	if err != nil {
 		return // cannot happen: traceEntry returns only values that JSON can encode
 	}
@@ -93,13 +95,18 @@ func (s *followers) add(o *request.Outcome) {
 	defer s.mu.Unlock()
 	for lines, f := range s.byChannel {
 		unwanted := f.onlyFailed && o.Response.Status < http.StatusBadRequest
-		if unwanted || f.unsent.Load() >= maxUnsentBytes {
+		if unwanted {
+			continue
+		}
+		if f.unsent.Load() >= maxUnsentBytes {
+			f.missed.Add(1)
 			continue
 		}
 		select {
 		case lines <- line:
 			f.unsent.Add(int64(len(line)))
 		default: // a slow follower misses the request, instead of delaying it
+			f.missed.Add(1)
 		}
 	}
 }
@@ -108,7 +115,7 @@ func (s *followers) add(o *request.Outcome) {
 const traceTypeS3 = 4
 
 // traceEntry returns a request in the form of MinIO's API, without secrets.
-func traceEntry(o *request.Outcome) any {
+func traceEntry(o *request.Outcome, secure bool) any {
 	r := o.Request
 	w := o.Response
 	took := o.Took
@@ -121,7 +128,7 @@ func traceEntry(o *request.Outcome) any {
 	return object{
 		"type": traceTypeS3, "nodename": r.Received.Host, "funcname": "s3." + r.Operation(), "time": r.Start,
 		"path": r.Received.URL.Path,
-		"dur":  took, "error": failure,
+		"dur":  took, "error": failure, "ozone": summarize(o, secure),
 		"http": object{
 			"request": object{
 				"time": r.Start, "proto": r.Proto, "method": r.Method, "path": r.Received.URL.Path,
@@ -140,6 +147,7 @@ func traceEntry(o *request.Outcome) any {
 // finishes. It runs until the client disconnects, the gateway stops, or the caller loses the permission to trace.
 func (c *call) streamTrace(w http.ResponseWriter, op *operation) error {
 	f := &follower{onlyFailed: strings.EqualFold(c.Query.Get("err"), "true")}
+	reportsMissed := c.Query.Has("ozone-missed") // MinIO's clients would take such a report for a request
 	lines, leave := c.followers.follow(f)
 	defer leave()
 	// Lines queue up if the client reads slowly. Keep that much of the gateway's memory budget for the whole stream.
@@ -166,6 +174,9 @@ func (c *call) streamTrace(w http.ResponseWriter, op *operation) error {
 			}
 		case <-c.ctx.Done():
 			return nil
+		}
+		if reportsMissed && f.missed.Load() > 0 {
+			line = fmt.Appendf(nil, "%s{\"missed\":%d}\n", line, f.missed.Swap(0))
 		}
 		if _, err := w.Write(line); err != nil {
 			return err

@@ -1,0 +1,59 @@
+package admin
+
+import (
+	"cmp"
+
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+)
+
+// traceSummary is what the console shows about a request, beyond the fields of MinIO's trace.
+type traceSummary struct {
+	Operation string `json:"operation"`
+	Bucket    string `json:"bucket"`
+	Key       string `json:"key"`
+	User      string `json:"user"` // "": the credentials were not verified
+	Code      string `json:"code,omitempty"`
+	Reason    string `json:"reason,omitempty"`
+	// Action and Resource are what was denied.
+	Action   string `json:"action,omitempty"`
+	Resource string `json:"resource,omitempty"`
+}
+
+func summarize(o *request.Outcome, secure bool) traceSummary {
+	r := o.Request
+	s := traceSummary{Operation: r.Operation(), Bucket: r.Bucket, Key: r.Key}
+	s.Code, s.Reason = o.Failure()
+	for _, d := range o.Deletions { // DeleteObjects responds with 200 even if it refuses keys
+		if s.Code == "" && d.Err != nil {
+			s.Key = d.Key
+			s.Code = d.Err.Code
+			s.Reason = d.Err.Message
+		}
+	}
+
+	caller := r.Caller
+	if v := o.Verdict; v != nil {
+		caller = cmp.Or(v.Caller, caller)
+		s.Operation = cmp.Or(v.Op, s.Operation)
+		if s.Code == s3err.AccessDenied.Code && !v.Allowed {
+			s.Action = v.Action
+			s.Resource = v.Resource
+			s.Reason = v.Reason
+		}
+	}
+
+	// An unknown access key may be a secret in the wrong field. Only known keys get to a comparison of signatures.
+	mayShowKey := !secure || s.Code == s3err.SignatureDoesNotMatch.Code
+	hasCredentials := r.Auth.AccessKey != "" || r.Header.Get("Authorization") != "" || r.Query.Has("X-Amz-Credential")
+	switch {
+	case caller != nil:
+		s.User = caller.String()
+	case !hasCredentials:
+		s.User = identity.Anonymous
+	case mayShowKey:
+		s.User = r.Auth.AccessKey
+	}
+	return s
+}
