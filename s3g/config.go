@@ -61,6 +61,10 @@ type Config struct {
 	// LogInterval is how long lines are collected for an object of the access log of a bucket.
 	LogInterval time.Duration `conf:"mini.s3g.bucket.logging.interval"`
 
+	// StartCommand, such as "ozone server", and CommandPrefix let the console give advice that fits the store.
+	StartCommand  string
+	CommandPrefix string `conf:"mini.s3g.console.command.prefix"`
+
 	Audit audit.Config
 	// ClusterKeysText is ClusterKeys in the form of a key file, for the backup.
 	ClusterKeysText []byte

@@ -93,7 +93,10 @@ func newGateway(cfg Config, base storage.Store, metrics *metrics, log zerolog.Lo
 	g.buckets = buckets.New(cfg.Defaults, store, control, g.encryption, log)
 	g.objects = &objects.Service{Store: store, Access: control, Encryption: g.encryption, Buckets: g.buckets,
 		Ended: objects.NewEndedUploads(), Classes: cfg.Classes, AdmitSigner: g.admitSigner}
-	g.consoleAPI = &api.Service{Store: store, Access: control, Encryption: g.encryption}
+	g.consoleAPI = &api.Service{
+		Store: store, Access: control, Encryption: g.encryption,
+		StartCommand: cfg.StartCommand, CommandPrefix: cfg.CommandPrefix,
+	}
 	// Snapshots and undo work on what is really stored, so they use the store without virtual keys.
 	g.history = &history.Service{Store: base, Access: control, DefaultOwnership: cfg.ObjectOwnership}
 	g.optionalServices = newOptionalServices(g) // sets g.minIO, g.websites, g.accessLogs and g.replication

@@ -34,6 +34,7 @@ func (c *Cluster) gatewayConfig(keyFolders ...string) (gateway.Config, error) {
 	cfg.Backup.Transport = host.Transport
 	cfg.Memory = c.memory.Budget.Gateway()
 	cfg.Process = c.memory
+	cfg.StartCommand = c.opts.StartCommand
 	cfg.Traces = c.opts.Traces
 	cfg.Metrics = c.metrics()
 	return cfg, c.checkConfiguredSSEKeys(cfg.ClusterKeys)

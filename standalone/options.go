@@ -23,6 +23,9 @@ const maxDatanodes = 20
 
 // Options describe a cluster.
 type Options struct {
+	// StartCommand is the command that has started the store, such as "ozone server". The console names it.
+	StartCommand string
+
 	// DataDir holds all data. It is created if necessary. Required unless Ephemeral.
 	DataDir string
 	// DataDirs are 2 to 60 folders on different disks, in any order, which replace DataDir.

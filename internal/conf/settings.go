@@ -214,6 +214,8 @@ var keys = []Key{
 			"connection, or gets SlowDown if there is none."},
 	{Name: "mini.s3g.console.address", Kind: KindString, Default: "",
 		Doc: "Separate address of the web console, which also answers S3 requests; empty: the address of S3."},
+	{Name: "mini.s3g.console.command.prefix", Kind: KindString, Default: "",
+		Doc: "What the console puts before the commands in its advice, such as docker-compose exec om."},
 	{Name: "mini.s3g.console.enabled", Kind: KindBool, Default: "true",
 		Doc: "Serve the web console. Without it, web pages in buckets are not restricted to a sandbox in secure mode."},
 	{Name: "mini.s3g.cors.origins", Kind: KindList, Default: "",

@@ -99,11 +99,13 @@ gateway:
 {{- define "ozone.common" -}}
 {{- $name := include "ozone.fullname" . }}
 {{- if .Values.server.enabled }}
+mini.s3g.console.command.prefix: kubectl exec -it -n {{ .Release.Namespace }} {{ $name }}-server-0 --
 mini.s3g.metrics.public: {{ ne .Values.metrics "none" }}
 {{- else }}
 mini.metrics.public: {{ ne .Values.metrics "none" }}
 ozone.security.enabled: true
 ozone.admin.key.file: /keys/admin.key
+mini.s3g.console.command.prefix: kubectl exec -it -n {{ .Release.Namespace }} {{ $name }}-om-0 --
 ozone.om.service.ids: om
 ozone.om.nodes.om: {{ $name }}-om-0,{{ $name }}-om-1,{{ $name }}-om-2
 {{- range until 3 }}

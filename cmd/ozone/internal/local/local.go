@@ -135,6 +135,7 @@ func runLocal(ctx context.Context, s *cli.Session, opts standalone.Options, flag
 	}
 
 	opts.Conf = config
+	opts.StartCommand = "ozone local run"
 	opts.Log = daemon.NewLogger(cli.Raw(s.Err), "ozone", daemon.LogLevel(config))
 	opts.Announce = s.Running // the folders in which other commands look for the addresses of running stores
 	return serveCluster(ctx, s.Out, opts, isFixture(flags))

@@ -161,6 +161,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 		return nil, err
 	}
 	o.Conf = c
+	o.StartCommand = "ozone server"
 	o.Log = o.logger(c, s.Err)
 	probes := &probeServer{}
 	defer probes.stop()

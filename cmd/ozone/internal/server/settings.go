@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -19,6 +20,10 @@ const (
 
 // setDefaults adds the defaults in which "ozone server" differs from the other ways to start. Most are MinIO's.
 func setDefaults(c *conf.Config) error {
+	commandPrefix := ""
+	if _, err := os.Stat("/.dockerenv"); err == nil {
+		commandPrefix = "docker exec -it CONTAINER"
+	}
 	err := c.SetDefaults(map[string]string{
 		"ozone.security.enabled":             "true",
 		accessKeySetting:                     defaultCredential,
@@ -26,6 +31,7 @@ func setDefaults(c *conf.Config) error {
 		cli.OMAddressKey:                     "127.0.0.1:9862",
 		"mini.log.level":                     "warn",
 		"ozone.s3g.bucket.recreate.conflict": "true",
+		"mini.s3g.console.command.prefix":    commandPrefix,
 	})
 	if err != nil {
 		return err
