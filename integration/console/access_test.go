@@ -62,6 +62,7 @@ func consoleAccess(t *testing.T, ctx context.Context) {
 	}
 	b.open(c.Endpoint())
 	signIn(admin)
+	b.click("Details")
 	b.sees("The store has no continuous backup.")
 	b.shot("access-overview")
 	publicFolder(b, anyone)

@@ -12,7 +12,7 @@ func consoleDisks(t *testing.T, ctx context.Context) {
 	dir := t.TempDir()
 	store := harness.StartServer(t, dir+"/disk{1...2}")
 	b := newTab(t, ctx)
-	b.open(store.Endpoint + "/_console/")
+	b.open(store.Endpoint + "/_console/?page=overview")
 	b.sees("free for objects")
 	// The bar of a new store is empty, whatever other programs have on its disks.
 	b.waits("document.querySelector(%s).value === 0", ".tiles meter")

@@ -19,10 +19,11 @@ func consoleManyBuckets(t *testing.T, ctx context.Context) {
 		s3.MustPut(t, fmt.Sprint("/team", i), nil)
 	}
 	b := newTab(t, ctx)
-	b.open(c.Endpoint() + "/_console/")
+	b.open(c.Endpoint() + "/_console/?page=overview")
 	b.sees("In at least 500 buckets")
 	b.sees("videos")
 	b.click("Buckets")
+	b.click("Show 490 more")
 	b.click("Next page")
 	b.sees("videos")
 }

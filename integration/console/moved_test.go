@@ -51,6 +51,7 @@ func consoleMoved(t *testing.T, ctx context.Context) {
 	b.click("Close")
 	b.click("Sign out")
 	signIn("admin")
+	b.click("Overview")
 	b.sees("All running")
 	b.shot("moved-overview")
 	b.click("Access")

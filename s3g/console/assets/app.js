@@ -1,13 +1,15 @@
 // The frame of the console: sign-in, navigation and the header. The query of the URL determines
-// what the page shows: page (overview, buckets or access), or bucket, view, prefix, search, sort, deleted, at and object.
+// what the page shows: page (one of pages), or bucket, view, prefix, search, sort, deleted, at and object.
 
 import { close, h, icon, problem } from './dom.js';
 import { accessPage, ownKeysPage } from './iam_pages.js';
-import { bucketsPage } from './buckets.js';
 import { historyPage } from './history.js';
+import { homePage } from './home.js';
 import { objectDialog } from './object.js';
 import { objectsPage } from './objects.js';
+import { shrinkableBanner } from './open_mode.js';
 import { overviewPage } from './overview.js';
+import { requestsPage } from './requests.js';
 import { rightsOn } from './rights.js';
 import { S3 } from './s3.js';
 import { settingsPage } from './settings.js';
@@ -18,16 +20,11 @@ import { acceptDrops, Uploads } from './upload.js';
 const { region, secure } = document.body.dataset;
 
 /** Pages without a bucket. */
-const pages = { overview: overviewPage, buckets: bucketsPage, access: accessPage, keys: ownKeysPage };
+const pages = {
+  buckets: homePage, requests: requestsPage, overview: overviewPage, access: accessPage, keys: ownKeysPage,
+};
 
-const titles = { overview: 'Overview', buckets: 'Buckets', access: 'Access' };
-
-/** The first page: the overview, or the buckets for users who may not see the cluster. */
-function home(app, page, signal) {
-  if (!app.s3.user?.limited) return overviewPage(app, page, signal);
-  history.replaceState(null, '', app.url({ page: 'buckets' }));
-  return bucketsPage(app);
-}
+const titles = { buckets: 'Buckets', requests: 'Requests', overview: 'Overview', access: 'Access' };
 
 export class App {
   constructor() {
@@ -37,6 +34,7 @@ export class App {
     this.rights = [];
     this.uploads = new Uploads(this);
     acceptDrops(this);
+    if (!this.secure) shrinkableBanner();
     this.abort = new AbortController();
     addEventListener('popstate', () => this.#visit());
     document.addEventListener('click', event => this.#follow(event));
@@ -124,7 +122,7 @@ export class App {
   #page() {
     const page = new URLSearchParams(location.search);
     if (this.secure && !this.s3.user && !page.get('bucket')) return () => signInPage(this); // public buckets need no sign-in
-    if (!page.get('bucket')) return pages[page.get('page')] ?? home;
+    if (!page.get('bucket')) return pages[page.get('page')] ?? homePage;
     return page.get('view') === 'settings' ? settingsPage : page.get('view') === 'history' ? historyPage : objectsPage;
   }
 
@@ -157,8 +155,12 @@ export class App {
 
   #header() {
     const { user } = this.s3;
-    const page = new URLSearchParams(location.search), current = page.get('bucket') ? 'buckets' : page.get('page') ?? 'overview';
-    const hidden = { overview: user?.limited, access: !this.may('iam:ListUsers') && !this.may('iam:ListAccessKeys') };
+    const page = new URLSearchParams(location.search);
+    const current = page.get('bucket') ? 'buckets' : page.get('page') ?? 'buckets';
+    const hidden = {
+      requests: !this.may('admin:ServerTrace'), overview: user?.limited,
+      access: !this.may('iam:ListUsers') && !this.may('iam:ListAccessKeys'),
+    };
     const tabs = Object.entries(titles).filter(([name]) => !hidden[name]);
     document.getElementById('nav').replaceChildren(...user || !this.secure ? tabs.map(([name, title]) =>
       h('a', { href: this.url({ page: name }), 'aria-current': name === current && 'page' }, title)) : []);

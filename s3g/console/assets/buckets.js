@@ -5,21 +5,28 @@ import { emptyBucket } from './delete.js';
 import { filter } from './filter.js';
 import { publicBadge } from './public_access.js';
 import { settingsPageActions } from './rights.js';
-import { endpoint } from './s3.js';
 import { deletedBuckets, historyOf, undoable } from './undo.js';
 
 /** The length of a full page of ?ozone-buckets, after which more may follow. */
 export const bucketsPerPage = 500;
 
-export async function bucketsPage(app, { prefix = '', after = '' } = {}) {
-  let buckets;
+const firstRows = 10; // that are shown of a long list
+
+/** Returns a page of the buckets, or null if the user may not list them. */
+export async function readBuckets(app, { prefix, after }, signal) {
   try {
     const actions = settingsPageActions.join(' ');
-    buckets = await app.s3.json({ query: { 'ozone-buckets': '', actions, prefix, after } });
+    return await app.s3.json({ query: { 'ozone-buckets': '', actions, prefix, after }, signal });
   } catch (error) {
     if (error.code !== 'AccessDenied') throw error;
-    return [h('h1', {}, 'Buckets'), openBucket(app)];
+    return null;
   }
+}
+
+/** Returns the list for a result of readBuckets. view.showsAll remembers that the user has unfolded it. */
+export async function bucketList(app, buckets, view) {
+  if (!buckets) return [h('h1', {}, 'Buckets'), openBucket(app)];
+  const { prefix, after } = view;
   const isFirst = !prefix && !after;
   const isFull = buckets.length === bucketsPerPage;
   const isComplete = isFirst && !isFull;
@@ -30,13 +37,31 @@ export async function bucketsPage(app, { prefix = '', after = '' } = {}) {
   const deleted = isFirst && await deletedBuckets(app);
   if (isFirst && !buckets.length) return [head, welcome(app), deleted].filter(Boolean);
   const rows = buckets.map(b => ({ name: b.Name, element: row(app, b) }));
-  const search = isComplete ? filter(rows) : searchForm(app, prefix);
-  const next = isFull && h('p', {},
-    h('a', { class: 'button', href: app.url({ page: 'buckets', prefix, after: buckets.at(-1).Name }) }, 'Next page'));
+  const nameFilter = isComplete && filter(rows);
+  const search = isComplete ? nameFilter : searchForm(app, prefix);
+  const nextPage = isFull && app.url({ page: 'buckets', prefix, after: buckets.at(-1).Name });
+  const next = isFull && h('a', { class: 'button', href: nextPage }, 'Next page');
+  const body = h('tbody');
+  const foot = h('p', { class: 'more' });
+  function showRows() {
+    const matching = rows.map(r => r.element).filter(element => !element.hidden);
+    const shown = view.showsAll ? matching : matching.slice(0, firstRows);
+    const folded = matching.length - shown.length;
+    const more = folded > 0 && h('button', { type: 'button', onclick: unfold }, `Show ${folded} more`);
+    body.replaceChildren(...shown);
+    foot.replaceChildren(more || next || (shown.length ? '' : 'No bucket matches.'));
+  }
+  function unfold() {
+    view.showsAll = true;
+    showRows();
+    body.children[firstRows].querySelector('a').focus();
+  }
+  if (nameFilter) nameFilter.addEventListener('input', showRows);
+  showRows();
   return [head, search && h('div', { class: 'bar' }, search), h('div', { class: 'card' }, h('table', { class: 'list flow' },
     h('thead', {}, h('tr', {}, h('th', {}, 'Name'), h('th', {}, 'Features'), h('th', { class: 'size' }, 'Objects'), h('th', { class: 'size' }, 'Size'),
       h('th', { class: 'date' }, 'Created'), h('th', {}, h('span', { class: 'hidden' }, 'Actions')))),
-    h('tbody', {}, rows.map(r => r.element)))), next, deleted].filter(Boolean);
+    body)), foot, deleted].filter(Boolean);
 }
 
 /** Returns the field that searches on the server, for a list of several pages. */
@@ -59,9 +84,8 @@ function openBucket(app) {
 }
 
 function welcome(app) {
-  return h('div', { class: 'card empty' }, icon('bucket'), h('h2', {}, 'No buckets yet'), app.may('s3:CreateBucket') && [
-    h('p', {}, 'Create one here or with any S3 client:'),
-    h('pre', {}, `aws --endpoint-url ${endpoint} s3 mb s3://my-bucket`)]);
+  return h('div', { class: 'card empty' }, icon('bucket'), h('h2', {}, 'No buckets yet'),
+    app.may('s3:CreateBucket') && h('p', {}, 'Run the commands above, or create a bucket and drop files on its page.'));
 }
 
 function row(app, { Name: name, Created: created, Versioning: versioning, ObjectLock: lock, Encrypted: encrypted,

@@ -92,7 +92,7 @@ export function time(value, style = 'short') {
 
 /** Replaces the children of an element. The focus remains on the control at the same position. */
 export function replace(element, children) {
-  const controls = () => Array.from(element.querySelectorAll('a, button, input'));
+  const controls = () => Array.from(element.querySelectorAll('a, button, input, summary'));
   const focused = controls().indexOf(document.activeElement);
   element.replaceChildren(...children);
   controls()[focused]?.focus({ preventScroll: true });
@@ -170,7 +170,7 @@ export async function guard(change) {
 /** Copies a text. Browsers have navigator.clipboard only on https and localhost. */
 export async function copy(text) {
   if (navigator.clipboard) return navigator.clipboard.writeText(text);
-  const input = h('input', { value: text, class: 'hidden' });
+  const input = h('textarea', { class: 'hidden' }, text);
   const focused = /** @type {HTMLElement} */ (document.activeElement);
   top().append(input);
   input.select();

@@ -4,6 +4,7 @@
 import { ask, choice, field, guard, h, icon, iconButton, notify, problem, readOnly, select, time } from './dom.js';
 import { filter } from './filter.js';
 import { IAM, document } from './iam.js';
+import { openModePage } from './open_mode.js';
 import { createKey, keysCard, keysOf, showKey } from './access_keys.js';
 import { checkJSON, policyEditor } from './policy_editor.js';
 import { rightsOfUser, whenVisible } from './user_rights.js';
@@ -19,7 +20,7 @@ const about = {
 };
 
 export async function accessPage(app, { kind = 'User', name }) {
-  if (!app.secure) return openMode();
+  if (!app.secure) return openModePage(app);
   const iam = new IAM(app.s3);
   try {
     if (!Object.hasOwn(kinds, kind)) kind = 'User';
@@ -31,20 +32,9 @@ export async function accessPage(app, { kind = 'User', name }) {
   }
 }
 
-function openMode() {
-  return [h('h1', {}, 'Access'), h('div', { class: 'card explain' }, icon('lock'), h('h2', {}, 'Access control is off'),
-    h('p', {}, 'This server is in open mode: any access key works, and everyone may do everything. So there are no users to manage.'),
-    h('h3', {}, 'How to turn it on'),
-    h('ol', {}, h('li', {}, 'Choose the keys of the administrator and start the server with them:', h('pre', {}, [
-      'ozone local run -D ozone.security.enabled=true \\', '  -D mini.s3g.root.access.key=admin -D mini.s3g.root.secret.key=CHOOSE-A-SECRET'].join('\n')),
-    h('p', {}, 'In a cluster, set ', h('code', {}, 'ozone.security.enabled'), ' to ', h('code', {}, 'true'), ' on every server.')),
-    h('li', {}, 'Sign in here as the administrator, and create users.')),
-    h('p', { class: 'dim' }, 'Existing buckets and objects remain.'))];
-}
-
 /** Returns the page with the keys of the signed-in user. Without the right to manage them, it shows only a message. */
 export async function ownKeysPage(app) {
-  if (!app.secure) return openMode();
+  if (!app.secure) return openModePage(app);
   const { provider, role, name, expires } = app.s3.user;
   if (provider) {
     const rights = role ? ['of the role ', h('strong', {}, role)] : ['from single sign-on'];

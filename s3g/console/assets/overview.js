@@ -1,9 +1,11 @@
-// The first page: problems, load, used space and servers of the cluster.
+// The operator's page: problems, load, used space and servers of the cluster.
 
 import { bucketsPerPage } from './buckets.js';
 import { charts } from './charts.js';
 import { disks } from './disks.js';
 import { count, h, icon, replace, size, time } from './dom.js';
+import { redraw } from './fold.js';
+import { fullHealth } from './health.js';
 
 const interval = 10_000; // between two updates, in milliseconds
 
@@ -14,7 +16,7 @@ export async function overviewPage(app, _, signal) {
   const read = () => Promise.all([get('ozone-status'), get('ozone-buckets')]);
   const show = ([cluster, buckets]) => {
     const choose = value => { ofDay = value; show([cluster, buckets]); };
-    replace(content, [summary(cluster.Status, cluster.HasBackup), work(cluster.Status), tiles(cluster, buckets),
+    redraw(content, [fullHealth(cluster), work(cluster.Status), tiles(cluster, buckets),
       buckets.length > 0 && cluster.Load && charts(cluster, ofDay, choose), jobs(cluster.Status), storage(cluster.Status.Encoding),
       buckets.length > 0 && usedSpace(cluster.Status), largest(app, buckets, cluster.Status),
       cluster.Status.Disks ? disks(app, cluster.Status.Disks, update) : servers(cluster),
@@ -28,38 +30,6 @@ export async function overviewPage(app, _, signal) {
   const timer = setInterval(() => { if (!document.hidden) update(); }, interval);
   signal.addEventListener('abort', () => clearInterval(timer));
   return [h('h1', { class: 'hidden' }, 'Overview'), content];
-}
-
-function summary({ Safety: safety, Problems: problems, Notes: notes, CheckPassed: checked, OmitsReminders: omitsReminders }, hasBackup) {
-  const passed = new Date(checked);
-  const hasPassed = passed.getFullYear() > 1970;
-  const check = (hasPassed || !omitsReminders) && h('p', { class: 'dim' }, hasPassed ? `The store last passed a check on ${passed.toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' })}.`
-    : 'No check of the store has passed yet.');
-  const remarks = (notes ?? []).map(n => h('p', {}, h('bdi', {}, n.text)));
-  if (!hasBackup && !omitsReminders) {
-    remarks.push(h('p', {}, 'The store has no continuous backup. ', h('code', {}, 'ozone backup --help'),
-      ' says how to set one up.'));
-  }
-  const mayFail = Boolean(safety.summary) && h('p', {}, h('strong', {}, safety.summary));
-  if (!problems?.length) {
-    return h('section', { class: 'card verdict good' }, icon('check'), h('div', {}, h('h2', {}, 'The store is healthy'), mayFail,
-      h('p', { class: 'dim' }, 'All objects can be read and written, and all servers are running.'), remarks, check));
-  }
-  const errors = problems.some(p => p.Error);
-  return h('section', { class: `card verdict ${errors ? 'bad' : 'warn'}` }, icon('alert'), h('div', {},
-    h('h2', {}, errors ? 'Something is wrong' : 'Everything works, but needs attention'), mayFail,
-    problems.filter(p => !p.Cause).map(p => fault(p, problems)), remarks, check));
-}
-
-/** Returns a problem with its consequences and its advice. */
-function fault(cause, all) {
-  const consequences = all.filter(p => p.Cause === cause.Kind);
-  const items = p => p.Items?.length > 0 && h('ul', {}, p.Items.map(item => h('li', {}, h('bdi', {}, item))));
-  const reference = (p, text) => h('a', { href: `/_console/problems#${p.Kind}`, target: '_blank' }, text);
-  return h('div', { class: 'finding' }, h('h3', {}, cause.Title), items(cause), h('p', {}, cause.Meaning),
-    consequences.length > 0 && [h('p', {}, 'As a result:'),
-      h('ul', {}, consequences.map(p => h('li', {}, reference(p, p.Title), items(p))))],
-    h('p', {}, h('strong', {}, 'What to do: '), cause.Action, ' ', reference(cause, 'About this problem')));
 }
 
 /** Returns how far each piece of long work is, or what it waits for. */

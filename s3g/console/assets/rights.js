@@ -14,7 +14,9 @@ export const settingActions = {
 /** The page with the settings is offered to those who have one of these actions. */
 export const settingsPageActions = ['s3:GetBucketPolicy', 's3:DeleteBucket', ...Object.values(settingActions)];
 
-const storeActions = ['s3:CreateBucket', 'admin:Decommission', 'iam:ListUsers', 'iam:ListAccessKeys'];
+const storeActions = [
+  's3:CreateBucket', 'admin:Decommission', 'admin:ServerTrace', 'iam:ListUsers', 'iam:ListAccessKeys',
+];
 
 const identityActions = [
   ...['User', 'Group', 'Role', 'Policy', 'AccessKey'].flatMap(kind => [`iam:Create${kind}`, `iam:Delete${kind}`]),

@@ -41,6 +41,10 @@ export class S3Error extends Error {
 
   /** Returns the error in the body of a response. */
   static parse(status, body) {
+    if (body.startsWith('{"')) { // of the admin API
+      const refusal = JSON.parse(body);
+      return new S3Error(status, refusal.Code, sentence(refusal.Code, refusal.Message));
+    }
     const doc = body.startsWith('<') ? parse(body) : null;
     const error = children(doc, 'Error')[0] ?? doc; // of IAM, or of S3
     const code = text(error, 'Code') || (status === 404 ? 'NoSuchKey' : '');

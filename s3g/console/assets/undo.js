@@ -1,6 +1,8 @@
 // Undoing deletions and overwrites, and bringing back deleted buckets.
 
 import { ask, choice, count, field, guard, h, icon, notify, problem, radios, select, shortName, size, time } from './dom.js';
+import { filter } from './filter.js';
+import { fold } from './fold.js';
 
 /** Returns what a bucket keeps of its past, or null if the user may not know that. */
 export const historyOf = (s3, bucket) => s3.json({ bucket, query: { 'ozone-history': '' } }).catch(() => null);
@@ -280,11 +282,15 @@ export async function deletedBuckets(app) {
     h('td', { class: 'size' }, size(b.Bytes), h('span', { class: 'narrow' }, ' of history')), h('td', { class: 'date' }, time(b.Deleted)),
     h('td', { class: 'tools' }, b.MayRestore &&
       h('button', { type: 'button', 'aria-label': `Restore ${b.Name}`, onclick: () => undelete(app, b) }, 'Restore')));
-  return all.length > 0 && h('section', { 'aria-label': 'Deleted buckets' }, h('div', { class: 'title' }, h('h2', {}, 'Deleted buckets')),
+  const latestFirst = all.toSorted((a, b) => Date.parse(b.Deleted) - Date.parse(a.Deleted));
+  const rows = latestFirst.map(b => ({ name: b.Name, element: row(b) }));
+  const search = filter(rows, 'Filter deleted buckets');
+  return all.length > 0 && fold('deleted', `Deleted buckets (${all.length.toLocaleString()})`,
+    search && h('div', { class: 'bar' }, search),
     h('div', { class: 'card' }, h('table', { class: 'list flow' },
       h('thead', {}, h('tr', {}, h('th', {}, 'Name'), h('th', { class: 'size' }, 'History'), h('th', { class: 'date' }, 'Deleted'),
         h('th', {}, h('span', { class: 'hidden' }, 'Actions')))),
-      h('tbody', {}, all.map(row)))));
+      h('tbody', {}, rows.map(r => r.element)))));
 }
 
 async function undelete(app, { Name: bucket, ID: id, Full: full, DeletedBy: deletedBy }) {

@@ -1,0 +1,37 @@
+// Commands that stand on lines of their own, to be copied.
+
+import { copy, guard, h, iconButton, notify } from './dom.js';
+
+export const copyButton = (label, text) => iconButton('copy', label, () => guard(async () => {
+  await copy(text);
+  notify('Copied.');
+}));
+
+/** Returns lines for a shell, with a button that copies them. */
+export function command(...lines) {
+  const text = lines.join('\n');
+  return h('div', { class: 'command' }, h('pre', {}, text), copyButton('Copy the command', text));
+}
+
+// The servers put a command in quotation marks, or at the end of a clause. Advice can contain names that others have
+// chosen, so nothing is offered for copying that has a special character of the shell.
+const quoted = /"(ozone [\w ./:=,@-]+)"/;
+const endOfClause = /(?<=: |then )(ozone(?: [\w/-]+)+)(?=[.,] |\.?$)/;
+const anyCommand = new RegExp(`(?:${quoted.source}|${endOfClause.source})[.,:;]?`, 'g');
+
+/** These commands need a stopped server, so they cannot be run in its container. */
+const offline = /^ozone (admin disk recover|admin om restore|repair|server|local)\b/;
+
+/** Returns advice as paragraphs and commands. prefix runs a command where the store is, such as in a container. */
+export function advice(text, prefix) {
+  const paragraph = words => words.trim() && h('p', {}, words.trim());
+  const parts = [];
+  let end = 0;
+  for (const match of text.matchAll(anyCommand)) {
+    const line = match[1] ?? match[2];
+    const needsPrefix = prefix && !offline.test(line);
+    parts.push(paragraph(text.slice(end, match.index)), command(needsPrefix ? `${prefix} ${line}` : line));
+    end = match.index + match[0].length;
+  }
+  return h('div', { class: 'advice' }, parts, paragraph(text.slice(end)));
+}

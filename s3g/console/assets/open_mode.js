@@ -1,0 +1,63 @@
+// What the console says about open mode: the banner, and how to turn on access control.
+
+import { command } from './commands.js';
+import { h, icon, iconButton } from './dom.js';
+
+const item = 'mini-ozone-banner-shrunk'; // in the local storage
+
+/** Lets the user shrink the banner to a badge in the header, and bring it back. The browser remembers the choice. */
+export function shrinkableBanner() {
+  const banner = document.getElementById('banner');
+  const badge = h('button', { type: 'button', class: 'badge warn', onclick: () => choose(false) }, 'Open mode');
+  const shrink = iconButton('close', 'Shrink to a badge', () => choose(true));
+  function show(isShrunk) {
+    banner.hidden = isShrunk;
+    badge.hidden = !isShrunk;
+  }
+  function choose(isShrunk) {
+    show(isShrunk);
+    (isShrunk ? badge : shrink).focus();
+    storage()?.setItem(item, String(isShrunk));
+  }
+  banner.append(shrink);
+  document.querySelector('header').append(badge);
+  show(storage()?.getItem(item) === 'true');
+}
+
+/** Returns the local storage, or null in a browser that blocks it. */
+function storage() {
+  try {
+    return localStorage;
+  } catch {
+    return null;
+  }
+}
+
+export async function openModePage(app) {
+  const cluster = await app.s3.json({ query: { 'ozone-status': '' } });
+  return [h('h1', {}, 'Access'), h('div', { class: 'card explain' }, icon('lock'), h('h2', {}, 'Access control is off'),
+    h('p', {}, 'This server is in open mode: any access key works, and everyone may do everything. ',
+      'So there are no users to manage.'),
+    h('h3', {}, 'How to turn it on'),
+    h('ol', {}, h('li', {}, 'Choose the keys of the administrator. ', howToSecure(cluster)),
+      h('li', {}, 'Sign in here as the administrator, and create users.')),
+    h('p', { class: 'dim' }, 'Existing buckets and objects remain.'))];
+}
+
+function howToSecure({ StartCommand: start, CommandPrefix: prefix }) {
+  const settings = [
+    'ozone.security.enabled=true', 'mini.s3g.root.access.key=admin', 'mini.s3g.root.secret.key=CHOOSE-A-SECRET',
+  ];
+  if (start) {
+    return ['Stop ', h('code', {}, start), ', and start it again with these options at the end:',
+      command(settings.map(setting => `-D ${setting}`).join(' \\\n'))];
+  }
+  const compose = prefix.match(/^docker[- ]compose/)?.[0];
+  if (compose) {
+    const lines = settings.map(setting => `OZONE-SITE.XML_${setting}`);
+    return ['Run this in the folder of the Compose file, with your ', h('code', {}, '--scale'), ' if you use one:',
+      command('cat >> docker-config <<\'END\'', ...lines, 'END', `${compose} up -d`)];
+  }
+  return ['Restart every server with these settings, and with the same key in ',
+    h('code', {}, 'ozone.admin.key.file'), ':', command(...settings)];
+}
