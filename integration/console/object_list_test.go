@@ -135,6 +135,9 @@ func refreshList(b *tab, s3 *s3raw.Client) {
 	b.waits("location.search.includes(%s)", "object=m25.txt")
 	b.click("Close")
 
+	s3.MustPut(b.t, "/shop/z.txt", nil) // nearly always in the same second
+	earlier := time.Now()
+	testenv.Eventually(b.t, "the next millisecond", func() bool { return time.Since(earlier) > time.Millisecond })
 	s3.MustPut(b.t, "/shop/x/y/z/"+url.PathEscape(hostileText), nil)
 	b.click("Newest first")
 	b.firstRow("x/y/z/" + hostileText)

@@ -24,6 +24,8 @@ type listing struct {
 	encoding string              // encoding-type, "" or "url"
 	owners   func(name string) s3xml.Owner
 	bucket   client.Bucket // as authorized; empty in open mode, where writers own their objects
+	// dateUnit is a second, as in the header Last-Modified. The console asks for less, to find the latest upload.
+	dateUnit time.Duration
 	// readMetadata returns the metadata of an object that the caller may read; nil if the request does
 	// not ask for it.
 	readMetadata func(o *client.Object) (s3xml.ListedMetadata, error)
@@ -35,7 +37,10 @@ func (l listing) owner(o *client.ObjectInfo) s3xml.Owner {
 
 // parseListing reads the parameters that all listings of objects and versions have in common.
 func (s *Service) parseListing(r *request.Request, on *request.Resource) (listing, error) {
-	params := listing{encode: plainName, owners: s.Access.Owners(r)}
+	params := listing{encode: plainName, owners: s.Access.Owners(r), dateUnit: time.Second}
+	if r.Query.Has("ozone-milliseconds") {
+		params.dateUnit = time.Millisecond
+	}
 	var err error
 	if params.Limit, err = countParam(r, "max-keys", request.MaxListKeys); err != nil {
 		return params, err
@@ -200,8 +205,7 @@ func (l listing) contents(page client.Listing, withOwner bool) ([]s3xml.Contents
 	for i := range page.Objects {
 		o := &page.Objects[i]
 		out[i] = s3xml.Contents{
-			// The date has whole seconds, like the header Last-Modified of the same object.
-			Key: l.encode(o.Key), LastModified: o.Modified.Truncate(time.Second), Size: o.Size,
+			Key: l.encode(o.Key), LastModified: o.Modified.Truncate(l.dateUnit), Size: o.Size,
 			StorageClass: request.ClassOrDefault(o.Meta.StorageClass),
 		}
 		if o.ETag != "" {

@@ -3,7 +3,6 @@ package objects
 import (
 	"encoding/xml"
 	"net/http"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
@@ -94,7 +93,7 @@ func (s *Service) fetchVersions(r *request.Request, on *request.Resource, params
 func (l listing) entry(o *client.Object) s3xml.VersionEntry {
 	e := s3xml.VersionEntry{
 		XMLName: xml.Name{Local: "Version"}, Key: l.encode(o.Key), VersionID: request.VersionName(o.VersionID),
-		IsLatest: o.Latest, LastModified: o.Modified.Truncate(time.Second), Owner: l.owner(&o.ObjectInfo),
+		IsLatest: o.Latest, LastModified: o.Modified.Truncate(l.dateUnit), Owner: l.owner(&o.ObjectInfo),
 	}
 	if o.DeleteMarker {
 		e.XMLName.Local = "DeleteMarker"

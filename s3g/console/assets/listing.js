@@ -17,7 +17,7 @@ const orders = new Map(Object.entries({
   '-size': (a, b) => foldersFirst(b, a) || b.size - a.size || byName(a, b),
   'date': (a, b) => foldersFirst(a, b) || a.time - b.time || byName(a, b),
   '-date': (a, b) => foldersFirst(b, a) || b.time - a.time || byName(a, b),
-  // Listings have whole seconds. Within one, a name with a higher number or date is more likely the newer.
+  // Within a millisecond, a name with a higher number or date is more likely the newer.
   'newest': (a, b) => b.time - a.time || byName(b, a),
 }));
 

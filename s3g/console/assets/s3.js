@@ -145,7 +145,7 @@ export class S3 {
    * @param {ListOptions} options
    */
   async list(bucket, { prefix = '', delimiter = '', token = '', limit = maxKeys, signal } = {}) {
-    const query = { 'list-type': '2', prefix, 'max-keys': String(limit) };
+    const query = { 'list-type': '2', prefix, 'max-keys': String(limit), 'ozone-milliseconds': '' };
     if (delimiter) query.delimiter = delimiter;
     if (token) query['continuation-token'] = token;
     const xml = await (await this.send('GET', { bucket, query, signal })).text();
@@ -158,7 +158,7 @@ export class S3 {
    * @param {ListOptions} options
    */
   async versions(bucket, { prefix = '', delimiter = '', token = '', limit = maxKeys, signal } = {}) {
-    const query = { versions: '', prefix, 'max-keys': String(limit) };
+    const query = { versions: '', prefix, 'max-keys': String(limit), 'ozone-milliseconds': '' };
     if (delimiter) query.delimiter = delimiter;
     if (token) [query['key-marker'], query['version-id-marker']] = JSON.parse(token);
     if (!query['version-id-marker']) delete query['version-id-marker'];
