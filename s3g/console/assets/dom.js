@@ -202,3 +202,9 @@ export function readOnly(element) {
   element.querySelectorAll('input, select, textarea').forEach(control => { control.disabled = true; });
   return element;
 }
+
+/** Calls a function when the user returns from another tab, or from a terminal beside the browser. */
+export function onReturn(listener, signal) {
+  document.addEventListener('visibilitychange', () => { if (!document.hidden) listener(); }, { signal });
+  addEventListener('focus', listener, { signal });
+}

@@ -2,7 +2,7 @@
 
 import { bucketList, readBuckets } from './buckets.js';
 import { command, copyButton } from './commands.js';
-import { h, icon } from './dom.js';
+import { h, icon, onReturn } from './dom.js';
 import { redraw } from './fold.js';
 import { briefHealth } from './health.js';
 import { endpoint } from './s3.js';
@@ -60,8 +60,7 @@ function livePart(signal, load) {
     shown = next.cloneNode(true);
     redraw(element, Array.from(next.children));
   }
-  document.addEventListener('visibilitychange', () => { if (!document.hidden) update(); }, { signal });
-  addEventListener('focus', update, { signal }); // from a terminal beside the browser
+  onReturn(update, signal);
   return { element, update };
 }
 

@@ -1,7 +1,7 @@
 // The objects of a bucket: the page of one folder.
 
 import { keyDialog } from './access_keys.js';
-import { ask, field, guard, h, icon, iconButton, open } from './dom.js';
+import { ask, field, guard, h, icon, iconButton, onReturn, open } from './dom.js';
 import { objectDialog } from './object.js';
 import { ObjectList } from './object_list.js';
 import { isPublic, publicAccess, publicBadge, publicDialog } from './public_access.js';
@@ -19,10 +19,10 @@ export async function objectsPage(app, page, signal) {
   }
   [view.versioning] = await Promise.all([app.s3.versioning(bucket).catch(() => ''), view.list.open()]);
   if (signal.aborted) return [];
-  document.addEventListener('visibilitychange', () => {
+  onReturn(() => {
     const atRest = ['done', 'failed'].includes(view.list.state); // a search that the user has stopped stays so
-    if (!document.hidden && atRest) view.list.refresh();
-  }, { signal });
+    if (atRest) view.list.refresh();
+  }, signal);
   app.folder = view;
   if (page.object) queueMicrotask(() => objectDialog(app, page));
   return [
