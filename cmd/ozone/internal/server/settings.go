@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
@@ -22,7 +23,11 @@ const (
 func setDefaults(c *conf.Config) error {
 	commandPrefix := ""
 	if _, err := os.Stat("/.dockerenv"); err == nil {
-		commandPrefix = "docker exec -it CONTAINER"
+		container, _ := os.Hostname() // by default the container's id
+		if isID, _ := regexp.MatchString(`^[0-9a-f]{12}$`, container); !isID {
+			container = "CONTAINER"
+		}
+		commandPrefix = "docker exec -it " + container
 	}
 	err := c.SetDefaults(map[string]string{
 		"ozone.security.enabled":             "true",
