@@ -87,14 +87,14 @@ func TestAdviceOnFirstPage(t *testing.T) {
 				Kind: 'full', Error: true, Title: 'The store is full', Meaning: 'Uploads fail.',
 				Items: Array(20).fill(` + quote(markupName) + `),
 				Action: 'If no undo needs them, "ozone sh bucket purge-history --all" erases them. ' +
-					'Look at "ozone x; reboot". Stop the server and run: ozone admin disk recover',
+					'Run "docker-compose up -d". Look at "ozone x; reboot". Stop the server and run: ozone admin disk recover',
 			}];
 			return answer;
 		}`)
 	b.click("Buckets")
 	b.sees("The store is full\nWhat to do")
 	b.waits("Array.from(document.querySelectorAll('.finding pre'), e => e.innerText).join() === %s",
-		"docker-compose exec om ozone sh bucket purge-history --all,ozone admin disk recover")
+		"docker-compose exec om ozone sh bucket purge-history --all,docker-compose up -d,ozone admin disk recover")
 	b.misses(markupName)
 	b.shot("first-problem")
 	b.click("What is affected")

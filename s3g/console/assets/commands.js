@@ -15,7 +15,7 @@ export function command(...lines) {
 
 // The servers put a command in quotation marks, or at the end of a clause. Advice can contain names that others have
 // chosen, so nothing is offered for copying that has a special character of the shell.
-const quoted = /"(ozone [\w ./:=,@-]+)"/;
+const quoted = /"((?:ozone|docker-compose) [\w ./:=,@-]+)"/;
 const endOfClause = /(?<=: |then )(ozone(?: [\w/-]+)+)(?=[.,] |\.?$)/;
 const anyCommand = new RegExp(`(?:${quoted.source}|${endOfClause.source})[.,:;]?`, 'g');
 
@@ -29,7 +29,7 @@ export function advice(text, prefix) {
   let end = 0;
   for (const match of text.matchAll(anyCommand)) {
     const line = match[1] ?? match[2];
-    const needsPrefix = prefix && !offline.test(line);
+    const needsPrefix = prefix && line.startsWith('ozone') && !offline.test(line);
     parts.push(paragraph(text.slice(end, match.index)), command(needsPrefix ? `${prefix} ${line}` : line));
     end = match.index + match[0].length;
   }
