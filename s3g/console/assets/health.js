@@ -36,7 +36,7 @@ function problems({ Status: { Problems: all }, CommandPrefix: prefix }, footer) 
   if (!all?.length) return null;
   const hasErrors = all.some(p => p.Error);
   return h('section', { class: `card verdict ${hasErrors ? 'bad' : 'warn'}` }, icon('alert'), h('div', {},
-    h('h2', {}, hasErrors ? 'Something is wrong' : 'Everything works, but needs attention'),
+    h('h2', {}, hasErrors ? 'Something is wrong' : 'The store needs attention'),
     all.filter(p => !p.Cause).map(p => fault(p, all, prefix)), footer));
 }
 
