@@ -16,6 +16,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/webui"
+	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
 
 // Path is the path of the console. No S3 bucket can have this name.
@@ -40,6 +41,7 @@ type page struct {
 	Secure   bool
 	Region   string
 	Endpoint string   // the URL of S3 in links and examples; "": that of the page
+	OwnPort  bool     // the page is not at the usual port of S3
 	Modules  []string // scripts that the browser loads immediately
 	Nonce    string   // of the response
 }
@@ -105,6 +107,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (c *Console) servePage(w http.ResponseWriter, r *http.Request) {
 	data := c.data
 	data.Nonce = rand.Text()
+	data.OwnPort = frontend.AtConsoleAddress(r.Context())
 	var out bytes.Buffer
 	if err := c.page.Execute(&out, data); err != nil {
 		http.Error(w, "The page cannot be shown: "+err.Error(), http.StatusInternalServerError)

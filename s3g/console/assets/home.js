@@ -70,9 +70,12 @@ function connection(app, buckets, needsFirstBucket) {
   const aws = `aws --endpoint-url ${endpoint} s3`;
   const upload = [`${aws} mb s3://my-bucket`, `echo hello | ${aws} cp - s3://my-bucket/hello.txt`];
   const list = [buckets ? `${aws} ls` : `${aws} ls s3://BUCKET`];
+  // The server cannot know to which port Docker or a proxy maps that of S3.
+  const isConsolePort = document.body.dataset.ownPort === 'true' && endpoint === location.origin;
   return h('section', { class: 'card connection', 'aria-label': 'Endpoint' },
     h('div', {}, h('h2', {}, 'Endpoint'),
       h('p', { class: 'endpoint' }, h('strong', {}, endpoint), copyButton('Copy the endpoint', endpoint)),
+      isConsolePort && h('div', {}, h('small', {}, 'The console’s port. It works like that of S3.')),
       h('small', {}, `Region ${app.s3.region} · `,
         app.secure ? h('a', { href: app.url({ page: 'keys' }) }, 'Your keys') : 'any access key works')),
     h('div', {}, h('h2', {}, needsFirstBucket ? 'Make your first upload' : 'Try it'),

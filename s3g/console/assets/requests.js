@@ -99,7 +99,7 @@ export function requestsPage(app, _, signal) {
   draw();
   follow();
   return [h('div', { class: 'head' }, h('h1', {}, 'Requests'), state),
-    h('p', { class: 'lead dim' }, `Covers the one gateway that answers this page at ${location.host}. `,
+    h('p', { class: 'lead dim' }, `Covers all ports of the one gateway that answers this page at ${location.host}. `,
       'If the store has more gateways, open this page on each.'), content];
 }
 
