@@ -29,7 +29,8 @@ func TestLiveRequests(t *testing.T) {
 	s3.MustPut(t, "/photos/"+url.PathEscape(markupName), nil)
 	s3.Do(t.Context(), "HEAD", "/photos/absent", nil)
 	b.sees("photos/" + markupName)
-	b.sees("NoSuchKey")
+	b.sees("NoSuchKey The specified key does not exist.")
+	b.misses("KEY_NOT_FOUND")
 
 	b.click("Pause")
 	s3.MustPut(t, "/videos", nil)

@@ -128,6 +128,7 @@ function reasonOf({ code, reason = '', action, resource, user }) {
     const unsigned = user === 'anonymous' ? 'The request has no access key. ' : '';
     return `${unsigned}${action} is not allowed${resource ? ` on ${resource}` : ''}${why}.`;
   }
+  if (code === 'InvalidAccessKeyId') return 'The access key is unknown, disabled or expired.';
   const message = reason.replace(`${code}: `, '');
   if (message.startsWith('The request signature we calculated')) {
     return 'The secret key is wrong, or the host, path or headers were changed after the request was signed.';

@@ -2,7 +2,10 @@ package admin
 
 import (
 	"cmp"
+	"errors"
+	"net/http"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
@@ -21,10 +24,18 @@ type traceSummary struct {
 	Resource string `json:"resource,omitempty"`
 }
 
+// hidesCause reports whether the message that a client gets with this status is always the same.
+func hidesCause(status int) bool {
+	return status == http.StatusInternalServerError || status == http.StatusServiceUnavailable
+}
+
 func summarize(o *request.Outcome, secure bool) traceSummary {
 	r := o.Request
-	s := traceSummary{Operation: r.Operation(), Bucket: r.Bucket, Key: r.Key}
+	s := traceSummary{Operation: r.Operation(), Bucket: r.Bucket, Key: cmp.Or(r.Key, r.Query.Get("prefix"))}
 	s.Code, s.Reason = o.Failure()
+	if _, isInternal := errors.AsType[*ozerr.Error](o.Err); isInternal && !hidesCause(o.Response.Status) {
+		s.Reason = request.Translate(r, o.Err).Message
+	}
 	for _, d := range o.Deletions { // DeleteObjects responds with 200 even if it refuses keys
 		if s.Code == "" && d.Err != nil {
 			s.Key = d.Key
@@ -46,7 +57,8 @@ func summarize(o *request.Outcome, secure bool) traceSummary {
 
 	// An unknown access key may be a secret in the wrong field. Only known keys get to a comparison of signatures.
 	mayShowKey := !secure || s.Code == s3err.SignatureDoesNotMatch.Code
-	hasCredentials := r.Auth.AccessKey != "" || r.Header.Get("Authorization") != "" || r.Query.Has("X-Amz-Credential")
+	isPresigned := r.Query.Has("X-Amz-Credential") || r.Query.Has("AWSAccessKeyId")
+	hasCredentials := r.Auth.AccessKey != "" || r.Header.Get("Authorization") != "" || isPresigned
 	switch {
 	case caller != nil:
 		s.User = caller.String()
