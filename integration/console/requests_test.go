@@ -103,6 +103,7 @@ func TestReasonsOfRefusedRequests(t *testing.T) {
 		"&X-Amz-Credential=alice/20200101/us-east-1/s3/aws4_request&X-Amz-Expires=60&X-Amz-SignedHeaders=host"+
 		"&X-Amz-Signature=CONFIDENTIAL", nil)
 	b.sees("The presigned link has expired.")
+	anonymous.Do(t.Context(), "GET", object+"%3FX-Amz-Signature=CONFIDENTIAL", nil)
 	as("CONFIDENTIAL", "alice").Do(t.Context(), "GET", object, nil)
 	b.sees("InvalidAccessKeyId")
 	anonymous.Do(t.Context(), "GET", object, nil, "Authorization", "AWS4-HMAC-SHA256 Signature:CONFIDENTIAL")

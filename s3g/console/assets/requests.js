@@ -110,14 +110,18 @@ const describeGaps = ({ missed, broken }) => [
   broken && `The stream broke at ${clock.format(broken)}. Requests during the interruption are missing here.`,
 ].filter(Boolean).join(' ');
 
+// If an application encodes a link twice, its query becomes a part of the key.
+const linkSecret = /((?:Signature|Security-Token)(?:=|%(?:25)*3D))[^&\s]+/gi;
+
+const forDisplay = text => text.replace(linkSecret, '$1…').slice(0, maxText);
+
 /** Returns what the page keeps of an entry of the trace. Headers and the query are not among it. */
 function requestOf({ ozone: summary, time, dur: nanoseconds, http: { response: { statuscode: status } } }) {
   const { operation, bucket, key, user, code } = summary;
   return {
     time, status, operation, code, milliseconds: nanoseconds / 1e6,
     failed: status >= 400 || (Boolean(code) && status < 300), // a response can fail after its status was sent
-    bucket: bucket.slice(0, maxText), key: key.slice(0, maxText), user: user.slice(0, maxText),
-    reason: reasonOf(summary).slice(0, maxText),
+    bucket: forDisplay(bucket), key: forDisplay(key), user: forDisplay(user), reason: forDisplay(reasonOf(summary)),
   };
 }
 
