@@ -33,6 +33,7 @@ func TestLiveRequests(t *testing.T) {
 	b.misses("KEY_NOT_FOUND")
 
 	b.click("Pause")
+	s3.Do(t.Context(), "GET", "/photos?cors", nil, "X-Ozone-Console", "1")
 	s3.MustPut(t, "/videos", nil)
 	b.sees("4 requests received")
 	b.misses("videos")
@@ -51,6 +52,9 @@ func TestLiveRequests(t *testing.T) {
 	b.click("Only errors")
 	b.sees("photos/absent")
 	b.misses("HeadBucket")
+	b.click("Include the console")
+	s3.Do(t.Context(), "GET", "/photos?cors", nil, "X-Ozone-Console", "1")
+	b.sees("GetBucketCors")
 
 	b.execute("dispatchEvent(new Event('pagehide'))")
 	b.sees("The stream broke")

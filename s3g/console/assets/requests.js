@@ -37,6 +37,7 @@ export function requestsPage(app, _, signal) {
 
   const bucket = h('input', { type: 'search', placeholder: 'Bucket', 'aria-label': 'Bucket', oninput: refilter });
   const onlyErrors = h('input', { type: 'checkbox', onchange: refilter });
+  const withConsole = h('input', { type: 'checkbox' });
   const pause = h('button', { type: 'button', class: 'aside', onclick: togglePause }, 'Pause');
   const state = h('span', { role: 'status' });
   const gaps = h('p', { class: 'card note' });
@@ -47,8 +48,9 @@ export function requestsPage(app, _, signal) {
   const titles = ['Time', 'Status', 'Operation', 'Bucket and key', 'User', 'Duration'];
   const table = h('table', {}, h('thead', {}, h('tr', {}, titles.map(title => h('th', {}, title)))), rows);
   const content = h('div', { class: 'requests' },
-    h('div', { class: 'bar' }, bucket, choice(onlyErrors, 'Only errors'), pause), gaps,
-    h('div', { class: 'card' }, table, empty), totals);
+    h('div', { class: 'bar' }, bucket, choice(onlyErrors, 'Only errors'), choice(withConsole, 'Include the console'),
+      pause),
+    gaps, h('div', { class: 'card' }, table, empty), totals);
   const matches = request => request.bucket.startsWith(bucket.value.trim()) && (request.failed || !onlyErrors.checked);
 
   function refilter() {
@@ -80,6 +82,7 @@ export function requestsPage(app, _, signal) {
     draw();
   }
   function received(entry) {
+    if (entry.http?.request.headers['X-Ozone-Console'] && !withConsole.checked) return;
     if (entry.missed) stream.missed += entry.missed;
     else recent.add(requestOf(entry), matches);
     if (!timer) timer = setTimeout(draw, drawDelay);

@@ -93,7 +93,8 @@ export class S3 {
     const headers = this.user ? signHeaders(request, this.user, this.region, this.now()) : request.headers;
     // To a conditional request, browsers add a Cache-Control of their own, which would be stored with the object.
     const noCacheControl = 'if-none-match' in headers && { 'cache-control': '' };
-    return { url: this.#url(target, request.query), headers: { ...noCacheControl, ...headers } };
+    const mark = { 'x-ozone-console': '1' }; // for the page “Requests”
+    return { url: this.#url(target, request.query), headers: { ...mark, ...noCacheControl, ...headers } };
   }
 
   /** Returns a complete URL that needs no further authorization for some seconds. */
