@@ -97,12 +97,12 @@ function fromWholeLine(bytes) {
 
 /** Decodes UTF-8, or else Windows-1252, which Excel writes. With cutEnd, the last character may be incomplete. */
 function decode(bytes, cutEnd) {
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: cutEnd });
-    return { text: text.includes('\0') ? null : text, charset: 'UTF-8' };
-  } catch {
-    // Any bytes are valid Windows-1252, so only control characters tell other data from text.
-    const isBinary = bytes.some(byte => byte < 0x20 && !'\t\n\f\r\x1b'.includes(String.fromCharCode(byte)));
-    return { text: isBinary ? null : new TextDecoder('windows-1252').decode(bytes), charset: 'Windows-1252' };
-  }
+  const text = new TextDecoder().decode(bytes, { stream: cutEnd });
+  if (!text.includes('\ufffd')) return { text: text.includes('\0') ? null : text, charset: 'UTF-8' };
+
+  // Any bytes are valid Windows-1252, so only control characters tell other data from text.
+  const isBinary = bytes.some(byte => byte < 0x20 && !'\t\n\f\r\x1b'.includes(String.fromCharCode(byte)));
+  const isMostlyUTF8 = text.match(/[\u0080-\ufffc]/g)?.length > text.match(/\ufffd/g).length;
+  const charset = isMostlyUTF8 ? 'UTF-8' : 'Windows-1252';
+  return { text: isBinary ? null : new TextDecoder(charset).decode(bytes, { stream: cutEnd }), charset };
 }
