@@ -39,14 +39,16 @@ export async function openModePage(app) {
     h('p', {}, 'This server is in open mode: any access key works, and everyone may do everything. ',
       'So there are no users to manage.'),
     h('h3', {}, 'How to turn it on'),
-    h('ol', {}, h('li', {}, 'Choose the keys of the administrator. ', howToSecure(cluster)),
+    h('ol', {}, h('li', {}, 'Keep the administrator’s keys below. ', howToSecure(cluster)),
       h('li', {}, 'Sign in here as the administrator, and create users.')),
     h('p', { class: 'dim' }, 'Existing buckets and objects remain.'))];
 }
 
 function howToSecure({ StartCommand: start, CommandPrefix: prefix }) {
+  // The command is meant to be pasted, so a placeholder would become the password.
+  const secret = Array.from(crypto.getRandomValues(new Uint32Array(4)), n => n.toString(36)).join('');
   const settings = [
-    'ozone.security.enabled=true', 'mini.s3g.root.access.key=admin', 'mini.s3g.root.secret.key=CHOOSE-A-SECRET',
+    'ozone.security.enabled=true', 'mini.s3g.root.access.key=admin', `mini.s3g.root.secret.key=${secret}`,
   ];
   if (start) {
     return ['Stop ', h('code', {}, start), ', and start it again with these options at the end:',
