@@ -80,5 +80,8 @@ func (s *Server) adviceForCapacity() string {
 	if s.cfg.DiskLimit == nil {
 		return ""
 	}
+	if s.cfg.IsComposeService {
+		return `If the disk has more space, raise MINI_OZONE_CAPACITY in .env, and run "docker-compose up -d". `
+	}
 	return "If the disk has more space than mini.disk.capacity allows, raise that setting. "
 }
