@@ -89,6 +89,8 @@ func searchAllNames(b *tab, s3 *s3raw.Client) {
 	b.click("Newest first")
 	b.fill("Search names", "Events/")
 	b.sees("1 folder found. 12,000 names read")
+	b.fill("Search names", "s3://shop/events/0000007.json ")
+	b.firstRow("events/0000007.json")
 }
 
 func unfinishedSearch(b *tab, s3 *s3raw.Client) {

@@ -88,19 +88,27 @@ async function* scan(s3, page, start, signal) {
  * Returns a function that gets each object below the folder, in the order of S3, and returns the rows for it.
  * A folder whose name has the text is one row, which stands for its contents. "Newest first" has only objects.
  */
-function matcher({ prefix = '', search = '', sort }) {
-  const wanted = search.toLowerCase();
-  const pathOf = key => key.slice(prefix.length).toLowerCase();
+function matcher({ bucket, prefix = '', search = '', sort }) {
+  const comparable = text => text.normalize().toLowerCase(); // macOS writes “ü” as two characters
+  const wanted = comparable(search.trim() || search);
+  const pathOf = key => comparable(key.slice(prefix.length));
+
+  // A path that is pasted from a log also has the folder, and perhaps the bucket.
+  const folderPaths = [`s3://${bucket}/`, `/${bucket}/`, `${bucket}/`, '/', ''].map(root => comparable(root + prefix));
+  const pasted = folderPaths.filter(path => wanted.startsWith(path)).map(path => wanted.slice(path.length));
+  const endOfMatch = path => {
+    const at = path.lastIndexOf(wanted);
+    return at >= 0 ? at + wanted.length : pasted.find(rest => rest && path.startsWith(rest))?.length ?? -1;
+  };
   const matchesOwnName = key => {
     const path = pathOf(key);
-    const at = path.lastIndexOf(wanted);
     const nameStart = path.slice(0, -1).lastIndexOf('/') + 1;
-    return at >= 0 && at + wanted.length > nameStart;
+    return endOfMatch(path) > nameStart;
   };
   let previous = '';
   return object => {
     const { key } = object;
-    if (!pathOf(key).includes(wanted)) return [];
+    if (endOfMatch(pathOf(key)) < 0) return [];
     const isFolder = key.endsWith('/');
     if (sort === 'newest') return isFolder ? [] : [objectEntry(object)];
     const rows = !isFolder && matchesOwnName(key) ? [objectEntry(object)] : [];
