@@ -135,6 +135,9 @@ func refreshList(b *tab, s3 *s3raw.Client) {
 	b.sees("1 selected")
 	b.sees("an order")
 	b.waits("location.search.includes(%s)", "object=m25.txt")
+	s3.MustPut(b.t, "/shop/m25.txt", []byte("an invoice"))
+	b.waits("dispatchEvent(new Event(%s))", "focus")
+	b.sees("an invoice")
 	b.click("Close")
 
 	s3.MustPut(b.t, "/shop/z.txt", nil) // nearly always in the same second

@@ -16,6 +16,8 @@ export function objectDialog(app, page) {
   const { list } = app.folder;
   let key = page.object;
   let changed = false;
+  let shownRow;
+  const listedRow = () => JSON.stringify(list.entries.find(entry => entry.key === key));
   const heading = h('h2', { id: 'object-name', tabindex: '-1', autofocus: true });
   const dialog = h('dialog', { class: 'drawer', 'aria-labelledby': 'object-name' });
   const larger = iconButton('expand', 'Larger view', toggleSize);
@@ -30,6 +32,7 @@ export function objectDialog(app, page) {
   }
   function show(object) {
     key = object;
+    shownRow = listedRow();
     history.replaceState(null, '', app.url({ ...page, object }));
     heading.replaceChildren(h('bdi', {}, key.split('/').pop() || key));
     if (body.contains(document.activeElement)) heading.focus();
@@ -38,7 +41,15 @@ export function objectDialog(app, page) {
     body = objectBody(app, { bucket: page.bucket, key }, toggleSize, () => { changed = true; });
     old.replaceWith(body);
   }
+  function followList() {
+    const hasChanged = list.state === 'done' && shownRow && shownRow !== listedRow();
+    const mayBeEditing = body.querySelector('details[open] form');
+    if (hasChanged && dialog.open && !mayBeEditing) show(key);
+    shownRow ??= listedRow();
+  }
+  list.element.addEventListener('rows', followList);
   dialog.addEventListener('close', () => {
+    list.element.removeEventListener('rows', followList);
     if (changed) list.refresh();
     const isInURL = new URLSearchParams(location.search).get('object') === key;
     if (isInURL) history.replaceState(null, '', app.url({ ...page, object: '' }));
