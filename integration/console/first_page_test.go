@@ -99,4 +99,8 @@ func TestAdviceOnFirstPage(t *testing.T) {
 	b.shot("first-problem")
 	b.click("What is affected")
 	b.sees(markupName)
+
+	b.execute("window.fetch = () => new Promise(() => {})")
+	b.click("Overview")
+	b.sees("Waiting for the store")
 }

@@ -19,6 +19,8 @@ import { acceptDrops, Uploads } from './upload.js';
 
 const { region, secure } = document.body.dataset;
 
+const patience = 3000; // milliseconds, after which a page says that it waits
+
 /** Pages without a bucket. */
 const pages = {
   buckets: homePage, requests: requestsPage, overview: overviewPage, access: accessPage, keys: ownKeysPage,
@@ -100,6 +102,12 @@ export class App {
       page.prefix += '/';
       history.replaceState(null, '', this.url(page));
     }
+    const slow = setTimeout(() => {
+      if (signal.aborted) return;
+      this.#header();
+      this.main.replaceChildren(h('div', { class: 'card empty' }, icon('clock'), h('h2', {}, 'Waiting for the store…'),
+        h('p', {}, 'If this takes long, check that its metadata server, om, is running.')));
+    }, patience);
     try {
       const rights = await rightsOn(this, page, signal);
       if (signal.aborted) return;
@@ -110,6 +118,8 @@ export class App {
       if (signal.aborted) return;
       if (this.secure && !this.s3.user && error.code === 'AccessDenied') this.display(signInPage(this));
       else this.display([h('h1', {}, page.bucket ?? titles[page.page] ?? 'Mini Ozone'), this.explain(error, page.bucket)], page.bucket);
+    } finally {
+      clearTimeout(slow);
     }
   }
 

@@ -24,7 +24,11 @@ export async function homePage(app, { prefix = '', after = '' }, signal) {
     }
   });
 
-  const timer = setInterval(() => { if (!document.hidden) health.update(); }, healthInterval);
+  const timer = setInterval(() => {
+    if (document.hidden) return;
+    health.update();
+    if (buckets.element.querySelector('.problem')) buckets.update();
+  }, healthInterval);
   signal.addEventListener('abort', () => clearInterval(timer));
   const patience = new Promise(resolve => { setTimeout(resolve, healthPatience); });
   await Promise.all([buckets.update(), Promise.race([health.update(), patience])]);

@@ -11,7 +11,6 @@ export const maxKeys = 1000;
 /** The URL of S3 for other people and programs. */
 export const endpoint = new URL(document.body.dataset.endpoint || location.origin).origin;
 
-const busy = 'The server is busy. Try again in a moment.';
 const sameName = 'There is already a bucket with this name.';
 
 /** What the codes and messages of S3 mean to a person who uses the console. */
@@ -21,7 +20,8 @@ const sentences = {
   NoSuchBucket: 'There is no bucket with this name.',
   NoSuchKey: 'There is no object with this name.',
   OperationAborted: 'Someone else is changing this. Try again in a moment.',
-  ServiceUnavailable: busy, SlowDown: busy,
+  ServiceUnavailable: 'A part of the store does not respond. Check that om and the datanodes are running.',
+  SlowDown: 'The server is busy. Try again in a moment.',
   'Access Denied': 'You do not have permission to do this.',
   'Access Denied because object protected by object lock.': 'Object lock protects this version. It cannot be deleted yet.',
 };
