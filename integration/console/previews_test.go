@@ -39,6 +39,7 @@ func previewTexts(b *tab, s3 *s3raw.Client) {
 		{name: "b.json", body: gzipped(b.t, compact), encoding: "gzip", beginning: indented},
 		{name: "c.txt", body: "not packed", encoding: "gzip", beginning: "not packed"},
 		{name: "d.csv", body: "5 \x80;caf\xe9", beginning: "5 €;café"},
+		{name: "d.log", body: "Grüße \xff", beginning: "Grüße"},
 		{name: "e.html.gz", body: gzipped(b.t, hostileText), beginning: hostileText},
 		{name: "f.bin", body: "\xff\x01\x02", beginning: "no preview"},
 		{name: "g.gz", body: "\x1f\x8bdamaged", beginning: "cannot unpack"},
