@@ -22,16 +22,16 @@ const (
 // setDefaults adds the defaults in which "ozone server" differs from the other ways to start. Most are MinIO's.
 func setDefaults(c *conf.Config) error {
 	commandPrefix := ""
-	_, err := os.Stat("/.dockerenv")
-	program, _ := os.Readlink("/bin/entrypoint") // in another container, the user's shell is probably inside
-	if isOurImage := err == nil && program == "ozone"; isOurImage {
+	program, _ := os.Readlink("/bin/entrypoint")
+	isOurImage := program == "ozone" // in another container, the user's shell is probably inside
+	if _, err := os.Stat("/.dockerenv"); err == nil && isOurImage {
 		container, _ := os.Hostname() // by default the container's id
 		if isID, _ := regexp.MatchString(`^[0-9a-f]{12}$`, container); !isID {
 			container = "CONTAINER"
 		}
 		commandPrefix = "docker exec -it " + container
 	}
-	err = c.SetDefaults(map[string]string{
+	err := c.SetDefaults(map[string]string{
 		"ozone.security.enabled":             "true",
 		accessKeySetting:                     defaultCredential,
 		secretKeySetting:                     defaultCredential,
