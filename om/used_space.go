@@ -81,7 +81,8 @@ func (s *Server) adviceForCapacity() string {
 		return ""
 	}
 	if s.cfg.IsComposeService {
-		return `If the disk has more space, raise MINI_OZONE_CAPACITY in .env, and run "docker-compose up -d". `
+		return "If the disk has more space, raise mini.disk.capacity (MINI_OZONE_CAPACITY in the .env of ozones3), " +
+			`and run "docker-compose up -d". `
 	}
 	return "If the disk has more space than mini.disk.capacity allows, raise that setting. "
 }

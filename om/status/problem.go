@@ -42,9 +42,9 @@ func (f *Facts) dockerComposeAdvice() string {
 		return ""
 	}
 	if hasBecomeLight := f.Replicas == 1 && len(f.Datanodes) == 3; hasBecomeLight {
-		return `Put OZONE_REPLICATION_FACTOR=3 into .env, and run "docker-compose up -d": with 1, Compose runs only ` +
+		return `Put OZONE_REPLICATION_FACTOR=3 into .env, and run "docker-compose up -d". With 1, Compose runs only ` +
 			"one of the three datanodes. "
 	}
-	return fmt.Sprintf(`Run "docker-compose up -d --scale datanode=%d": without --scale, Compose removes added `+
+	return fmt.Sprintf(`Run "docker-compose up -d --scale datanode=%d". Without --scale, Compose removes added `+
 		"datanodes. ", len(f.Datanodes))
 }
