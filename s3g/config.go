@@ -63,6 +63,7 @@ type Config struct {
 
 	// StartCommand, such as "ozone server", and CommandPrefix let the console give advice that fits the store.
 	StartCommand  string
+	CommandOM     string // the address of the om in this process, for --om
 	CommandPrefix string `conf:"mini.s3g.console.command.prefix"`
 
 	Audit audit.Config

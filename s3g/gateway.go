@@ -95,7 +95,7 @@ func newGateway(cfg Config, base storage.Store, metrics *metrics, log zerolog.Lo
 		Ended: objects.NewEndedUploads(), Classes: cfg.Classes, AdmitSigner: g.admitSigner}
 	g.consoleAPI = &api.Service{
 		Store: store, Access: control, Encryption: g.encryption,
-		StartCommand: cfg.StartCommand, CommandPrefix: cfg.CommandPrefix,
+		StartCommand: cfg.StartCommand, CommandPrefix: cfg.CommandPrefix, CommandOM: cfg.CommandOM,
 	}
 	// Snapshots and undo work on what is really stored, so they use the store without virtual keys.
 	g.history = &history.Service{Store: base, Access: control, DefaultOwnership: cfg.ObjectOwnership}

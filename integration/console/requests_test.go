@@ -116,6 +116,7 @@ func TestReasonsOfRefusedRequests(t *testing.T) {
 	b.shot("requests")
 	b.click("Overview")
 	b.sees("free for objects")
+	b.sees("ozone backup --help --om 127.0.0.1:")
 	b.shot("overview-secure")
 }
 

@@ -24,7 +24,7 @@ type Service struct {
 	Encryption *encryption.Service
 	Load       *loadchart.History // nil without a server
 
-	StartCommand, CommandPrefix string // as in the configuration of the gateway
+	StartCommand, CommandPrefix, CommandOM string // as in the configuration of the gateway
 }
 
 // GetClusterStatus handles GET ?ozone-status: what "ozone admin status" shows, the servers, and the
@@ -45,7 +45,7 @@ func (c *Service) GetClusterStatus(w http.ResponseWriter, r *request.Request, on
 	return request.WriteJSON(w, map[string]any{
 		"Status": status, "Datanodes": nodes, "OMs": roles.Roles, "Load": c.Load.Hour(), "Day": c.Load.Day(),
 		"Version": version.Get().Version, "HasBackup": status.HasBackup(),
-		"StartCommand": c.StartCommand, "CommandPrefix": c.CommandPrefix,
+		"StartCommand": c.StartCommand, "CommandPrefix": c.CommandPrefix, "CommandOM": c.CommandOM,
 	})
 }
 

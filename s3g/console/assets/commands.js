@@ -22,15 +22,22 @@ const anyCommand = new RegExp(`(?:${quoted.source}|${endOfClause.source})[.,:;]?
 /** These commands need a stopped server, so they cannot be run in its container. */
 const offline = /^ozone (admin disk recover|admin om restore|repair|server|local)\b/;
 
-/** Returns advice as paragraphs and commands. prefix runs a command where the store is, such as in a container. */
-export function advice(text, prefix) {
+/** Makes a command reach this store, which may be in a container, or the second on its machine. */
+function forStore(line, { CommandPrefix: prefix, CommandOM: om }) {
+  if (!line.startsWith('ozone') || offline.test(line)) return line;
+  if (prefix) return `${prefix} ${line}`;
+  const hasOtherPort = om && !om.endsWith(':9862');
+  return hasOtherPort && !line.startsWith('ozone mc') ? `${line} --om ${om}` : line;
+}
+
+/** Returns advice as paragraphs and commands. cluster is the response to ?ozone-status. */
+export function advice(text, cluster) {
   const paragraph = words => words.trim() && h('p', {}, words.trim());
   const parts = [];
   let end = 0;
   for (const match of text.matchAll(anyCommand)) {
     const line = match[1] ?? match[2];
-    const needsPrefix = prefix && line.startsWith('ozone') && !offline.test(line);
-    parts.push(paragraph(text.slice(end, match.index)), command(needsPrefix ? `${prefix} ${line}` : line));
+    parts.push(paragraph(text.slice(end, match.index)), command(forStore(line, cluster)));
     end = match.index + match[0].length;
   }
   return h('div', { class: 'advice' }, parts, paragraph(text.slice(end)));

@@ -23,7 +23,7 @@ export function fullHealth(cluster) {
   const remarks = [
     safety.summary, ...(notes ?? []).map(note => note.text),
     !cluster.HasBackup && !omitsReminders && noBackup, !hasPassed && !omitsReminders && noCheck,
-  ].filter(Boolean).map(text => advice(text, cluster.CommandPrefix));
+  ].filter(Boolean).map(text => advice(text, cluster));
   if (hasPassed) remarks.push(h('p', {}, 'The store last passed a check on ', time(checked), '.'));
   const more = remarks.length > 0 && h('div', { class: 'remarks dim' }, remarks);
   return problems(cluster, more) || h('section', { class: 'card verdict good' }, icon('check'), h('div', {},
@@ -32,20 +32,21 @@ export function fullHealth(cluster) {
 }
 
 /** Returns the card with the problems, or null if there are none. */
-function problems({ Status: { Problems: all }, CommandPrefix: prefix }, footer) {
+function problems(cluster, footer) {
+  const all = cluster.Status.Problems;
   if (!all?.length) return null;
   const hasErrors = all.some(p => p.Error);
   return h('section', { class: `card verdict ${hasErrors ? 'bad' : 'warn'}` }, icon('alert'), h('div', {},
     h('h2', {}, hasErrors ? 'Something is wrong' : 'The store needs attention'),
-    all.filter(p => !p.Cause).map(p => fault(p, all, prefix)), footer));
+    all.filter(p => !p.Cause).map(p => fault(p, all, cluster)), footer));
 }
 
 /** Returns a problem: what to do, and then what it affects, means and causes. */
-function fault(cause, all, prefix) {
+function fault(cause, all, cluster) {
   const consequences = all.filter(p => p.Cause === cause.Kind);
   const reference = (p, text) => h('a', { href: `/_console/problems#${p.Kind}`, target: '_blank' }, text);
   return h('div', { class: 'finding' }, h('h3', {}, cause.Title),
-    h('div', { class: 'remedy' }, h('strong', {}, 'What to do'), advice(cause.Action, prefix)),
+    h('div', { class: 'remedy' }, h('strong', {}, 'What to do'), advice(cause.Action, cluster)),
     h('p', { class: 'dim' }, cause.Meaning, ' ', reference(cause, 'About this problem')), affected(cause),
     consequences.length > 0 && [h('p', {}, 'As a result:'),
       h('ul', {}, consequences.map(p => h('li', {}, reference(p, p.Title), affected(p))))]);
