@@ -52,6 +52,7 @@ func TestLiveRequests(t *testing.T) {
 	b.click("Only errors")
 	b.sees("photos/absent")
 	b.misses("HeadBucket")
+	b.sees("Left out: 1 request")
 	b.click("Include the console")
 	s3.Do(t.Context(), "GET", "/photos?cors", nil, "X-Ozone-Console", "1")
 	b.sees("GetBucketCors")

@@ -31,7 +31,7 @@ class Recent {
 
 export function requestsPage(app, _, signal) {
   const recent = new Recent();
-  const stream = { state: 'Connecting…', missed: 0, broken: null };
+  const stream = { state: 'Connecting…', missed: 0, ofConsole: 0, broken: null };
   let paused = null; // what had arrived when the pause began
   let timer = 0;
 
@@ -76,14 +76,15 @@ export function requestsPage(app, _, signal) {
     nothing.textContent = recent.total ? 'None of the latest requests matches.' :
       'Requests appear here from now on. Run your application, or repeat the request that failed.';
     totals.textContent = `${count(recent.total, 'request')} received. The latest ${maxRows} that match are shown.`;
+    if (stream.ofConsole) totals.append(` Left out: ${count(stream.ofConsole, 'request')} of the console.`);
   }
   function opened() {
     stream.state = 'Live';
     draw();
   }
   function received(entry) {
-    if (entry.http?.request.headers['X-Ozone-Console'] && !withConsole.checked) return;
     if (entry.missed) stream.missed += entry.missed;
+    else if (entry.http.request.headers['X-Ozone-Console'] && !withConsole.checked) stream.ofConsole++;
     else recent.add(requestOf(entry), matches);
     if (!timer) timer = setTimeout(draw, drawDelay);
   }
