@@ -109,6 +109,8 @@ func TestReasonsOfRefusedRequests(t *testing.T) {
 		"&X-Amz-Signature=CONFIDENTIAL", nil)
 	b.sees("The presigned link has expired.")
 	anonymous.Do(t.Context(), "GET", object+"%3FX-Amz-Signature=CONFIDENTIAL", nil)
+	anonymous.Do(t.Context(), "OPTIONS", object, nil, "Origin", "http://x.test", "Access-Control-Request-Method", "PUT")
+	b.sees("For PUT from http://x.test")
 	as("CONFIDENTIAL", "alice").Do(t.Context(), "GET", object, nil)
 	b.sees("InvalidAccessKeyId")
 	anonymous.Do(t.Context(), "GET", object, nil, "Authorization", "AWS4-HMAC-SHA256 Signature:CONFIDENTIAL")

@@ -36,6 +36,9 @@ func summarize(o *request.Outcome, secure bool) traceSummary {
 	if _, isInternal := errors.AsType[*ozerr.Error](o.Err); isInternal && !hidesCause(o.Response.Status) {
 		s.Reason = request.Translate(r, o.Err).Message
 	}
+	if method := r.Header.Get("Access-Control-Request-Method"); method != "" && o.Err != nil {
+		s.Reason = "For " + method + " from " + r.Header.Get("Origin") + ": " + s.Reason
+	}
 	for _, d := range o.Deletions { // DeleteObjects responds with 200 even if it refuses keys
 		if s.Code == "" && d.Err != nil {
 			s.Key = d.Key
