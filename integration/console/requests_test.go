@@ -111,6 +111,8 @@ func TestReasonsOfRefusedRequests(t *testing.T) {
 	anonymous.Do(t.Context(), "GET", object+"%3FX-Amz-Signature=CONFIDENTIAL", nil)
 	anonymous.Do(t.Context(), "OPTIONS", object, nil, "Origin", "http://x.test", "Access-Control-Request-Method", "PUT")
 	b.sees("For PUT from http://x.test")
+	as("admin", "admin-secret").Do(t.Context(), "PUT", object, nil, "X-Amz-Copy-Source", "photos/absent")
+	b.sees("Copying from photos/absent")
 	as("CONFIDENTIAL", "alice").Do(t.Context(), "GET", object, nil)
 	b.sees("InvalidAccessKeyId")
 	anonymous.Do(t.Context(), "GET", object, nil, "Authorization", "AWS4-HMAC-SHA256 Signature:CONFIDENTIAL")

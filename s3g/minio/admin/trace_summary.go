@@ -39,6 +39,9 @@ func summarize(o *request.Outcome, secure bool) traceSummary {
 	if method := r.Header.Get("Access-Control-Request-Method"); method != "" && o.Err != nil {
 		s.Reason = "For " + method + " from " + r.Header.Get("Origin") + ": " + s.Reason
 	}
+	if source := r.Header.Get("X-Amz-Copy-Source"); source != "" && o.Err != nil {
+		s.Reason = "Copying from " + source + ": " + s.Reason
+	}
 	for _, d := range o.Deletions { // DeleteObjects responds with 200 even if it refuses keys
 		if s.Code == "" && d.Err != nil {
 			s.Key = d.Key
