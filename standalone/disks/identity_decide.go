@@ -56,18 +56,8 @@ const (
 // rows returns the decision table by which a start tells whether its folders are the same store as before, a moved
 // store, a copy, or a mixture that it must refuse. The first row that applies decides, so the refusals come first.
 func (f identityFacts) rows() []identityRow {
-	accepted := []identityRow{
-		{name: rowCopy, applies: f.originals != ""}, // the same disks still exist at their former paths
-		{name: rowMoved, applies: f.moved != ""},
-		{name: rowSame, applies: true},
-	}
-	return slices.Concat(f.mixedFolderRows(), f.unsafeCopyRows(), f.splitHistoryRows(), accepted)
-}
-
-// mixedFolderRows returns the rows of the decision table that refuse to start with folders that do not belong together.
-// Each fact in f is a text that names the offending folders, or "" if there are none.
-func (f identityFacts) mixedFolderRows() []identityRow {
 	return []identityRow{
+		// The folders do not belong together.
 		{
 			name:    "same-disk-twice",
 			applies: f.duplicateDisk != "",
@@ -88,13 +78,8 @@ func (f identityFacts) mixedFolderRows() []identityRow {
 		},
 		// One folder is a complete single-folder store, and the other disks were added to a copy of that folder.
 		grownApart(f.singleFolderStore, "the other disks"),
-	}
-}
 
-// unsafeCopyRows returns the rows of the decision table that refuse to start what may be a copy of a store, because the
-// copy could write to folders of its original. A string in f names the folders concerned, or is "" if there are none.
-func (f identityFacts) unsafeCopyRows() []identityRow {
-	return []identityRow{
+		// What may be a copy could write to folders of its original.
 		{
 			// One folder looks like a copy, because its original may still be at its old path. Another folder has not
 			// moved since it was last used, and so is taken to belong to the original store.
@@ -121,28 +106,8 @@ func (f identityFacts) unsafeCopyRows() []identityRow {
 				f.unnamedDisks + ". Nothing was changed. If this is a copy of the store, " +
 				"copy those folders too, and name their copies. If the store has moved, name all its disks",
 		},
-	}
-}
 
-// mayShareMetadataDirWithOriginal reports whether the store may be a copy whose --metadata-dir holds the metadata of
-// the original store.
-func (f identityFacts) mayShareMetadataDirWithOriginal() bool {
-	if f.occupiedMetadataDir == "" { // the option is not set, or the folder has no metadata
-		return false
-	}
-	if f.originalMayExist() {
-		return true
-	}
-	// The check above looks for the original at the paths recorded on the disks. A copy overwrites those paths at its
-	// first start, and leaves a marker file instead. If such a copy is later given a different --metadata-dir, the
-	// metadata in there may be the original's.
-	return f.isMarkedAsCopy && f.isNewMetadataDir
-}
-
-// splitHistoryRows returns the rows of the decision table that refuse to start with disks of one store that have run
-// separately from each other. Each fact in f names the offending disks, or is "" if there are none.
-func (f identityFacts) splitHistoryRows() []identityRow {
-	return []identityRow{
+		// Disks of one store have run separately.
 		{
 			// The culprit is known: another server has provably written to this disk.
 			name:    "diverged",
@@ -159,7 +124,27 @@ func (f identityFacts) splitHistoryRows() []identityRow {
 				"Nothing was changed. Mount the right disks, or unmount those that are from a snapshot or a test; " +
 				"then start again",
 		},
+
+		// The store starts.
+		{name: rowCopy, applies: f.originals != ""}, // the same disks still exist at their former paths
+		{name: rowMoved, applies: f.moved != ""},
+		{name: rowSame, applies: true},
 	}
+}
+
+// mayShareMetadataDirWithOriginal reports whether the store may be a copy whose --metadata-dir holds the metadata of
+// the original store.
+func (f identityFacts) mayShareMetadataDirWithOriginal() bool {
+	if f.occupiedMetadataDir == "" { // the option is not set, or the folder has no metadata
+		return false
+	}
+	if f.originalMayExist() {
+		return true
+	}
+	// The check above looks for the original at the paths recorded on the disks. A copy overwrites those paths at its
+	// first start, and leaves a marker file instead. If such a copy is later given a different --metadata-dir, the
+	// metadata in there may be the original's.
+	return f.isMarkedAsCopy && f.isNewMetadataDir
 }
 
 // decide returns the first row of the decision table that applies. The last row always does.
