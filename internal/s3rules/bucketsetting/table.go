@@ -1,5 +1,8 @@
 // Package bucketsetting has the table of the settings of a bucket. Routes, permissions, the history of settings,
 // undelete and the import derive their lists from the table.
+//
+// Two lists follow other programs, and need a look for each new setting: the parameters that version 2 signs
+// (s3g/sigv4/v2.go), and the actions that MinIO knows (s3g/access/authz/minio_language.go).
 package bucketsetting
 
 import (
@@ -100,6 +103,16 @@ func (s Setting) Action(method string) string {
 		return "s3:Delete" + s.action
 	}
 	return "s3:Put" + s.action
+}
+
+// Actions returns the actions of all settings, each once.
+func Actions() (actions []string) {
+	for _, s := range All() {
+		if s.action != "" {
+			actions = append(actions, s.Action("GET"), s.Action("PUT"), s.Action("DELETE"))
+		}
+	}
+	return slices.Compact(actions)
 }
 
 // Imported returns the settings that an import from another store copies before a bucket's objects, and those that it

@@ -3,6 +3,8 @@ package authz
 import (
 	"slices"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 )
 
 // objectActions are the actions on objects that bucket policies can name, from AWS's service authorization reference.
@@ -20,27 +22,19 @@ var objectActions = []string{
 }
 
 // bucketActions are those on buckets, and MinIO's s3:ListenBucketNotification.
-var bucketActions = []string{
+var bucketActions = append(bucketsetting.Actions(),
 	"s3:CreateBucket", "s3:CreateBucketMetadataTableConfiguration", "s3:DeleteBucket",
-	"s3:DeleteBucketMetadataTableConfiguration", "s3:DeleteBucketOwnershipControls", "s3:DeleteBucketPolicy",
-	"s3:DeleteBucketPublicAccessBlock", "s3:DeleteBucketWebsite", "s3:GetAccelerateConfiguration",
-	"s3:GetAnalyticsConfiguration", "s3:GetBucketAbac", "s3:GetBucketAcl", "s3:GetBucketCORS",
-	"s3:GetBucketLocation", "s3:GetBucketLogging", "s3:GetBucketMetadataTableConfiguration",
-	"s3:GetBucketNotification", "s3:GetBucketObjectLockConfiguration", "s3:GetBucketOwnershipControls",
-	"s3:GetBucketPolicy", "s3:GetBucketPolicyStatus", "s3:GetBucketPublicAccessBlock", "s3:GetBucketRequestPayment",
-	"s3:GetBucketTagging", "s3:GetBucketVersioning", "s3:GetBucketWebsite", "s3:GetEncryptionConfiguration",
-	"s3:GetIntelligentTieringConfiguration", "s3:GetInventoryConfiguration", "s3:GetLifecycleConfiguration",
-	"s3:GetMetricsConfiguration", "s3:GetReplicationConfiguration", "s3:ListBucket", "s3:ListBucketMultipartUploads",
-	"s3:ListBucketVersions", "s3:ListTagsForResource", "s3:ListenBucketNotification",
-	"s3:PutAccelerateConfiguration", "s3:PutAnalyticsConfiguration", "s3:PutBucketAbac", "s3:PutBucketAcl",
-	"s3:PutBucketCORS", "s3:PutBucketLogging", "s3:PutBucketNotification", "s3:PutBucketObjectLockConfiguration",
-	"s3:PutBucketOwnershipControls", "s3:PutBucketPolicy", "s3:PutBucketPublicAccessBlock",
-	"s3:PutBucketRequestPayment", "s3:PutBucketTagging", "s3:PutBucketVersioning", "s3:PutBucketWebsite",
-	"s3:PutEncryptionConfiguration", "s3:PutIntelligentTieringConfiguration", "s3:PutInventoryConfiguration",
-	"s3:PutLifecycleConfiguration", "s3:PutMetricsConfiguration", "s3:PutReplicationConfiguration", "s3:TagResource",
-	"s3:UntagResource", "s3:UpdateBucketMetadataInventoryTableConfiguration",
+	"s3:DeleteBucketMetadataTableConfiguration", "s3:DeleteBucketOwnershipControls",
+	"s3:DeleteBucketPublicAccessBlock", "s3:GetAccelerateConfiguration", "s3:GetAnalyticsConfiguration",
+	"s3:GetBucketAbac", "s3:GetBucketLocation", "s3:GetBucketMetadataTableConfiguration", "s3:GetBucketPolicyStatus",
+	"s3:GetBucketRequestPayment", "s3:GetIntelligentTieringConfiguration", "s3:GetInventoryConfiguration",
+	"s3:GetMetricsConfiguration", "s3:ListBucket", "s3:ListBucketMultipartUploads", "s3:ListBucketVersions",
+	"s3:ListTagsForResource", "s3:ListenBucketNotification", "s3:PutAccelerateConfiguration",
+	"s3:PutAnalyticsConfiguration", "s3:PutBucketAbac", "s3:PutBucketRequestPayment",
+	"s3:PutIntelligentTieringConfiguration", "s3:PutInventoryConfiguration", "s3:PutMetricsConfiguration",
+	"s3:TagResource", "s3:UntagResource", "s3:UpdateBucketMetadataInventoryTableConfiguration",
 	"s3:UpdateBucketMetadataJournalTableConfiguration",
-}
+)
 
 // versioned maps actions on the current version to their counterparts on a specific version.
 var versioned = map[string]string{
