@@ -289,7 +289,8 @@ func (l *link) newHeartbeat(node *commonpb.Node, omIsForeign bool) (hb *dnpb.Hea
 	hb = &dnpb.Heartbeat{Node: node, Process: l.process, Sequence: l.sent, Version: l.version}
 
 	since := l.reportedUpTo
-	if time.Since(l.lastFull) > l.s.cfg.FullReport { // the periodic report of all containers is due
+	const fullReportInterval = time.Hour
+	if time.Since(l.lastFull) > fullReportInterval { // the periodic report of all containers is due
 		since = sinceBeginning
 	}
 

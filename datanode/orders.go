@@ -82,7 +82,8 @@ func (o *orders) add(received []*dnpb.Order, om *link) {
 func (o *orders) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { o.work(ctx, o.quickQueue, orderTimeout) })
-	for range min(o.s.cfg.Copies, o.s.cfg.Memory.Repairs()) {
+	const maxCopies = 10 // at a time, as in Ozone
+	for range min(maxCopies, o.s.cfg.Memory.Repairs()) {
 		wg.Go(func() { o.work(ctx, o.repairQueue, copyTimeout) })
 	}
 	wg.Wait()

@@ -19,7 +19,7 @@ type Compaction struct {
 	// MinDead is the least number of dead bytes on the disk.
 	MinDead int64 `conf:"mini.datanode.compact.min.dead"`
 	// Ratio is the least fraction of the log that is dead.
-	Ratio float64 `conf:"mini.datanode.compact.dead.ratio"`
+	Ratio float64
 
 	needsSpace bool // the disk is short of space, so a compaction that frees nothing has to wait
 }

@@ -22,11 +22,13 @@ type Check struct {
 	// A disk is isolated when more than Tolerated of its last Tests checks failed.
 	Tests     int `conf:"hdds.datanode.disk.check.io.test.count"`
 	Tolerated int `conf:"hdds.datanode.disk.check.io.failures.tolerated"`
-	Size      int `conf:"hdds.datanode.disk.check.io.file.size"` // bytes that a check writes
 }
 
 // checkFile is the file that a check writes in the disk's directory.
 const checkFile = "disk-check.tmp"
+
+// checkSize is how many bytes a check writes.
+const checkSize = 100
 
 // CheckDisks runs a health check on all disks in parallel. It returns when every disk has passed, has failed, or is
 // known to hang. again asks for another check soon, because a disk has failed but has not been taken out of use yet.
@@ -56,7 +58,7 @@ func (s *Set) checkDisk(ctx context.Context, d *disk) (needsRecheck bool) {
 		defer d.checking.Store(false)
 		d.checkFileMu.Lock()
 		defer d.checkFileMu.Unlock()
-		return d.check(checkFile, s.opt.Check.Size)
+		return d.check(checkFile, checkSize)
 	})
 	if ctx.Err() != nil {
 		return false // an interrupted check says nothing about the disk

@@ -21,7 +21,7 @@ func (s *Set) ProbeDisks(ctx context.Context, write bool) error {
 			return nil // this disk is already reported as failed
 		}
 		return d.do(ctx, func() error {
-			if err := d.probe(ctx, write, s.opt.Check.Size); err != nil {
+			if err := d.probe(ctx, write); err != nil {
 				return err
 			}
 			if !write {
@@ -62,14 +62,14 @@ func (d *disk) testSpeed(ctx context.Context, bytes int) error {
 
 // probe checks that the disk is mounted and, if write is set, that it can store a file of size bytes. A failed probe
 // does not take the disk out of use. It only triggers the regular health check, which makes that decision.
-func (d *disk) probe(ctx context.Context, write bool, size int) error {
+func (d *disk) probe(ctx context.Context, write bool) error {
 	if d.checkFileMu.LockContext(ctx) != nil {
 		return ozerr.Ended(ctx, "waiting for a check of the disk")
 	}
 	defer d.checkFileMu.Unlock()
 	err := d.checkMounted()
 	if err == nil && write {
-		err = d.check(checkFile, size)
+		err = d.check(checkFile, checkSize)
 	}
 	if err == nil || isFull(err) { // a full disk is healthy
 		return nil

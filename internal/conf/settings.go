@@ -6,21 +6,14 @@ var keys = []Key{
 	{Name: "hdds.block.token.expiry.time", Kind: KindDuration, Default: "1h", Min: "5m", Max: "365d", Unstable: true,
 		Doc: "Secure mode: lifetime of a block token, at least 5m. Reads and writes that take longer get new tokens. " +
 			"(Ozone's default is 1d.)"},
-	{Name: "hdds.container.balancer.balancing.iteration.interval", Kind: KindDuration, Default: "70m", Min: "0s",
-		Unstable: true,
-		Doc:      "Pause between two iterations of the container balancer."},
 	{Name: "hdds.container.balancer.size.moved.max.per.iteration", Kind: KindSize, Default: "500GB", Min: "1MB",
 		Unstable: true,
 		Doc:      "Maximum amount of data that the container balancer moves in one iteration."},
 	{Name: "hdds.container.balancer.utilization.threshold", Kind: KindFloat, Default: "10", Min: "0.1", Max: "99",
 		Doc: "The container balancer moves containers until no datanode's used space, in percent of its used " +
 			"and free space, differs from the average by more than this."},
-	{Name: "hdds.container.close.threshold", Kind: KindFloat, Default: "0.9", Min: "0.01", Max: "1", Unstable: true,
-		Doc: "A container is closed when this fraction of ozone.scm.container.size is used."},
 	{Name: "hdds.container.ipc.port", Kind: KindInt, Default: "9859", Min: "0", Max: "65535",
 		Doc: "Port of a datanode's data service."},
-	{Name: "hdds.container.report.interval", Kind: KindDuration, Default: "60m", Unstable: true,
-		Doc: "How often a datanode reports all its containers. It reports changes with every heartbeat."},
 	{Name: "hdds.container.scrub.data.scan.interval", Kind: KindDuration, Default: "7d",
 		Doc: "How often a datanode begins to read and verify every stored byte."},
 	{Name: "hdds.container.scrub.enabled", Kind: KindBool, Default: "true",
@@ -34,9 +27,6 @@ var keys = []Key{
 		Unstable: true,
 		Doc: "How many of the last hdds.datanode.disk.check.io.test.count checks of a disk may fail before the " +
 			"datanode stops using the disk."},
-	{Name: "hdds.datanode.disk.check.io.file.size", Kind: KindSize, Default: "100B", Min: "1", Max: "1MB",
-		Unstable: true,
-		Doc:      "Bytes that a check writes to a disk and reads back."},
 	{Name: "hdds.datanode.disk.check.io.test.count", Kind: KindInt, Default: "3", Min: "1", Max: "1000", Unstable: true,
 		Doc: "How many of the last checks of a disk count."},
 	{Name: "hdds.datanode.disk.check.timeout", Kind: KindDuration, Default: "1m", Min: "1s", Max: "1d", Unstable: true,
@@ -52,9 +42,6 @@ var keys = []Key{
 		Unstable: true,
 		Doc: "Minutes between checks of a datanode's disks. " +
 			"After a failed check or read, the next check follows within seconds."},
-	{Name: "hdds.datanode.replication.streams.limit", Kind: KindInt, Default: "10", Min: "1", Max: "1000",
-		Unstable: true,
-		Doc:      "How many containers a datanode repairs or copies at the same time, if mini.memory allows."},
 	{Name: "hdds.datanode.use.datanode.hostname", Kind: KindBool, Default: "false",
 		Doc: "If hdds.datanode.hostname is empty, " +
 			"others reach this datanode by the name of its host instead of its IP address."},
@@ -64,17 +51,6 @@ var keys = []Key{
 		Doc: "How often a datanode sends a heartbeat to the metadata server."},
 	{Name: "hdds.profiler.endpoint.enabled", Kind: KindBool, Default: "false",
 		Doc: "Serve /debug/pprof on the web address of each server."},
-	{Name: "hdds.scm.replication.datanode.replication.limit", Kind: KindInt, Default: "20", Min: "1", Max: "10000",
-		Unstable: true,
-		Doc: "Maximum number of copies and repairs of containers in progress to one datanode, " +
-			"and also from one datanode."},
-	{Name: "hdds.scm.replication.event.timeout", Kind: KindDuration, Default: "12m", Unstable: true,
-		Doc: "If a datanode makes no progress in copying or repairing a container for this long, the metadata " +
-			"server asks another one."},
-	{Name: "hdds.scm.replication.inflight.limit.factor", Kind: KindFloat, Default: "0.75", Min: "0.01", Max: "1",
-		Unstable: true,
-		Doc: "Limits all copies and repairs in progress: " +
-			"to this factor times the limit of one datanode times the number of healthy datanodes."},
 	{Name: "hdds.scm.replication.maintenance.replica.minimum", Kind: KindInt, Default: "2", Min: "0", Max: "3",
 		Doc: "How many replicas of each container must be on other datanodes before a datanode enters maintenance."},
 	{Name: "hdds.scm.replication.thread.interval", Kind: KindDuration, Default: "10s", Unstable: true,
@@ -100,9 +76,6 @@ var keys = []Key{
 		Doc: "The password of the backup. Nothing can be restored without it."},
 	{Name: "mini.backup.to", Kind: KindString, Default: "", Env: "OZONE_BACKUP_TO", Secret: true,
 		Doc: "Where gateways keep a backup of the whole store: https://KEY:SECRET@HOST/BUCKET/PREFIX, or a folder."},
-	{Name: "mini.datanode.compact.dead.ratio", Kind: KindFloat, Default: "0.33", Min: "0.01", Max: "1", Unstable: true,
-		Doc: "A closed container is rewritten when at least this fraction of its disk space is dead, " +
-			"and at least mini.datanode.compact.min.dead. Both thresholds fall as the disk fills."},
 	{Name: "mini.datanode.compact.interval", Kind: KindDuration, Default: "1m", Unstable: true,
 		Doc: "How often a datanode looks for closed containers to rewrite, unless space is short."},
 	{Name: "mini.datanode.compact.min.dead", Kind: KindSize, Default: "16MB", Min: "0", Unstable: true,
@@ -177,8 +150,6 @@ var keys = []Key{
 		Doc: "Targets of bucket notifications: id=webhook:URL, id=file:/PATH, or id= and the URL of a NATS, " +
 			"Kafka, AMQP or MQTT server (docs/guides/notifications.md). Their ARN is arn:ozone:s3:::id. " +
 			"Must be the same on every metadata server."},
-	{Name: "mini.om.notification.timeout", Kind: KindDuration, Default: "10s", Min: "1ms", Max: "1h", Unstable: true,
-		Doc: "Timeout for sending an event to a webhook, or up to 100 events to another target."},
 	{Name: "mini.om.recovery.adopt", Kind: KindBool, Default: "false",
 		Doc: "Datanodes follow this metadata server after a recovery or restore without \"ozone admin om adopt\". A " +
 			"store in one process sets this. In a cluster it lets any restored copy of the metadata take over when " +
@@ -319,10 +290,6 @@ var keys = []Key{
 	{Name: "ozone.block.deleting.service.interval", Kind: KindDuration, Default: "1m", Unstable: true,
 		Doc: "How often the metadata server sends the blocks of deleted keys to datanodes. " +
 			"With a backlog, or while space is short, it does so every second."},
-	{Name: "ozone.key.deleting.limit.per.task", Kind: KindInt, Default: "50000", Min: "1", Max: "100000000",
-		Unstable: true,
-		Doc: "Maximum number of blocks whose deletion the metadata server orders in one run of " +
-			"ozone.block.deleting.service.interval."},
 	{Name: "ozone.lifecycle.debug.day", Kind: KindDuration, Default: "0s", Min: "0s", Unstable: true,
 		Doc: "For tests: length of a day in lifecycle rules, such as 2s. " +
 			"Then expiry is not rounded to midnight, and the rules are applied at least four times in such a day."},

@@ -16,18 +16,17 @@ type Config struct {
 	AcrossMachines bool
 	Scheme         string // the default of the cluster, see repair.Config
 
-	BlockSize      uint64        `conf:"ozone.scm.block.size"`
-	ContainerSize  uint64        `conf:"ozone.scm.container.size"`
-	CloseThreshold float64       `conf:"hdds.container.close.threshold"`
-	OpenMax        time.Duration `conf:"mini.om.container.open.max"`
-	MinFree        uint64        // diskspace.Settings.UploadMargin
+	BlockSize     uint64        `conf:"ozone.scm.block.size"`
+	ContainerSize uint64        `conf:"ozone.scm.container.size"`
+	OpenMax       time.Duration `conf:"mini.om.container.open.max"`
+	MinFree       uint64        // diskspace.Settings.UploadMargin
 
 	LeaseTTL     time.Duration // a client must begin to write a leased block within this time
 	AllocateWait time.Duration // how long an allocation waits for datanodes
 
 	DeleteGrace    time.Duration `conf:"ozone.om.block.deleting.grace"`
 	DeleteInterval time.Duration `conf:"ozone.block.deleting.service.interval"`
-	DeleteLimit    int           `conf:"ozone.key.deleting.limit.per.task"`
+	DeleteLimit    int           // blocks in one round
 	DeleteBacklog  int           // blocks whose deletion datanodes have not confirmed, some 300 bytes each
 }
 
@@ -35,7 +34,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return conf.WithDefaults(Config{
 		MinFree:  diskspace.Defaults().UploadMargin,
-		LeaseTTL: 10 * time.Minute, AllocateWait: 5 * time.Second, DeleteBacklog: 200_000,
+		LeaseTTL: 10 * time.Minute, AllocateWait: 5 * time.Second, DeleteLimit: 50_000, DeleteBacklog: 200_000,
 	})
 }
 

@@ -92,7 +92,8 @@ const maxBlocks = 1 << 17
 
 func (a *allocator) isFull(c *openContainer) bool {
 	_, blocks := a.view.Usage(c.info.Id, c.info.Nodes)
-	return blocks >= maxBlocks || float64(a.used(c)) >= a.cfg.CloseThreshold*float64(a.capacityOf(c))
+	const closeThreshold = 0.9 // as in Ozone
+	return blocks >= maxBlocks || float64(a.used(c)) >= closeThreshold*float64(a.capacityOf(c))
 }
 
 // capacityOf returns how many bytes of blocks a container may hold. That is the configured container size, or less if

@@ -143,7 +143,7 @@ func (s *sender) next(ctx context.Context, node *raftnode.Node) (events []*ompb.
 }
 
 func (s *sender) send(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
 	defer cancel()
 	return f(ctx)
 }

@@ -127,10 +127,12 @@ func forget(ctx context.Context, node *raftnode.Node, events []*ompb.EventInfo) 
 	return nil
 }
 
+// deliveryTimeout is how long a target may take to accept events.
+const deliveryTimeout = 10 * time.Second
+
 // Config of the delivery of events. internal/conf/settings.go describes the settings.
 type Config struct {
 	Targets      []string      `conf:"mini.om.notification.targets"` // see Open
-	Timeout      time.Duration `conf:"mini.om.notification.timeout"`
 	Backlog      int           `conf:"mini.om.notification.backlog"`
 	Region       string        `conf:"mini.s3g.region"` // in events
 	PollInterval time.Duration // between two looks for new events

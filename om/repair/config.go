@@ -7,6 +7,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 )
 
+const (
+	orderTimeout   = 12 * time.Minute // without progress, after which an order is given up
+	inflightFactor = 0.75             // the share of all datanodes' limits that the cluster uses at a time
+)
+
 // Config holds the settings for checks and repairs of replicas. internal/conf/settings.go describes those that
 // have a key.
 type Config struct {
@@ -17,9 +22,7 @@ type Config struct {
 
 	Interval           time.Duration `conf:"hdds.scm.replication.thread.interval"`
 	Settle             time.Duration `conf:"mini.om.replication.settle"`
-	Timeout            time.Duration `conf:"hdds.scm.replication.event.timeout"`
-	Limit              int           `conf:"hdds.scm.replication.datanode.replication.limit"`
-	InflightFactor     float64       `conf:"hdds.scm.replication.inflight.limit.factor"`
+	Limit              int           // of running orders for each datanode
 	MaintenanceMinimum int           `conf:"hdds.scm.replication.maintenance.replica.minimum"`
 
 	CheckInterval time.Duration `conf:"mini.om.container.check.interval"`
@@ -34,12 +37,14 @@ type Config struct {
 
 	BalancerThreshold float64       `conf:"hdds.container.balancer.utilization.threshold"` // percent
 	BalancerMaxBytes  uint64        `conf:"hdds.container.balancer.size.moved.max.per.iteration"`
-	BalancerInterval  time.Duration `conf:"hdds.container.balancer.balancing.iteration.interval"`
+	BalancerInterval  time.Duration // between two iterations
 	AcrossMachines    bool          // see fleet.Policy
 	AlwaysBalance     bool          // the balancer starts by itself even if no datanode is nearly full
 }
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
-	return conf.WithDefaults(Config{MinFree: diskspace.Defaults().UploadMargin})
+	return conf.WithDefaults(Config{
+		MinFree: diskspace.Defaults().UploadMargin, Limit: 20, BalancerInterval: 70 * time.Minute,
+	})
 }

@@ -198,7 +198,7 @@ func (r *running) expire(now time.Time) {
 	defer r.mu.Unlock()
 	for key, task := range r.tasks {
 		died := r.view.Health(task.Node) == fleet.Dead || !r.nodes.Has(task.Node)
-		timedOut := now.Sub(task.lastProgress) >= r.cfg.Timeout
+		timedOut := now.Sub(task.lastProgress) >= orderTimeout
 		if !died && !timedOut {
 			continue
 		}

@@ -36,7 +36,7 @@ func (s *survey) makePlan(assessed *assessment, balancer *balancer, ignoreLimits
 		Balance:              balancing,
 		Forecast:             assessed.forecast, // whether all repairs together will fit on the disks
 		OrdersPerNode:        s.cfg.Limit,
-		ClusterLimitFraction: s.cfg.InflightFactor,
+		ClusterLimitFraction: inflightFactor,
 		Unlimited:            ignoreLimits,
 	})
 	return &plan{Result: result, obsoleteReports: obsoleteReports}, nil

@@ -30,7 +30,7 @@ func TestCopiesWithProgressAreNotLate(t *testing.T) {
 	r.now = clock
 	r.running.tasks[replicaKey{1, "dn1"}] = &task{Step: planner.Step{Action: evaluation.Action{Kind: evaluation.Copy, Node: "dn1"}}, lastProgress: now, withdraw: func() {}}
 	wait := func() {
-		now = now.Add(cfg.Timeout/2 + time.Second)
+		now = now.Add(orderTimeout/2 + time.Second)
 		view.Heartbeat(&dnpb.Heartbeat{Node: node})
 	}
 	for range 10 {
