@@ -172,7 +172,7 @@ func TestSettingsComeBackAsSent(t *testing.T) {
 	}
 }
 
-// 1.0.0 stored neither the order of a lifecycle rule's tags, nor the names in the filter of a notification.
+// build 1cb95526 stored neither the order of a lifecycle rule's tags, nor the names in the filter of a notification.
 func TestSettingsOfTheFirstRelease(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Set("mini.om.notification.targets", "q=file:"+filepath.Join(t.TempDir(), "events")))
 	expect(t, "PUT", cluster.Endpoint()+"/bucket", "", 200, "")

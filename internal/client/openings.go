@@ -44,7 +44,7 @@ func (c *Client) VisitOpenings(ctx context.Context, ref BucketRef, query *ompb.L
 	visit func(*ompb.Openings)) error {
 	query.Ref = bucketRefTo(ref)
 	query.From = nil // the first page
-	// This flag serves as a protocol version. The meaning of the response has changed since release 1.0.0, and only an
+	// This flag serves as a protocol version. The meaning of the response has changed since build 1cb95526, and only an
 	// om that uses the new meaning echoes the flag.
 	query.ComparesBytes = true
 

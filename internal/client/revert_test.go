@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// olderOM releases locks like 1.0.0-rc.2, which knows no end of the period.
+// olderOM releases locks like build 5227628b, which knows no end of the period.
 type olderOM struct{ hasReleased bool }
 
 func (o *olderOM) Submit(_ context.Context, req *ompb.Request) (*ompb.Response, error) {

@@ -111,12 +111,12 @@ func merge(found []*ompb.Problem) (all []*ompb.Problem) {
 			continue
 		}
 		p = proto.CloneOf(p)
-		p.Count = cmp.Or(p.Count, uint64(len(p.Items))) // servers of 1.0.0 report no count
+		p.Count = cmp.Or(p.Count, uint64(len(p.Items))) // servers of build 1cb95526 report no count
 		first := find(all, Kind(p.Kind))
 		switch {
 		case first == nil:
 			all = append(all, p)
-		case p.Severity > first.Severity: // in 1.0.0, some kinds had two severities
+		case p.Severity > first.Severity: // in build 1cb95526, some kinds had two severities
 			all[slices.Index(all, first)] = p
 			addItems(p, first)
 		default:

@@ -42,8 +42,8 @@ func (c *call) mayBeSuspect() bool { return c.req.HasSigner() || c.req.User == "
 // credentials (r.Suspects) and is still in effect, such as a public ACL. The first page covers the bucket's settings.
 // Later pages cover the unfinished uploads, and then the versions.
 func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
-	// ComparesBytes serves only as a version handshake: clients and servers after release 1.0.0 always set it. A client
-	// of 1.0.0 would misread the response.
+	// ComparesBytes is only a version handshake: clients and servers after build 1cb95526 always set it. A client
+	// of build 1cb95526 would misread the response.
 	if isOldClient := !r.ComparesBytes; isOldClient {
 		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
 	}
@@ -66,7 +66,7 @@ func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 			page = c.searchVersions(bucket, r)
 		}
 	}
-	page.ComparesBytes = true // tells the client that the server is newer than 1.0.0 too
+	page.ComparesBytes = true // tells the client that the server is newer than build 1cb95526 too
 	return &ompb.Response{Result: &ompb.Response_Openings{Openings: page}}, nil
 }
 

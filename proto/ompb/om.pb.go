@@ -6068,7 +6068,7 @@ type LifecycleRule struct {
 	V1Prefix           bool                   `protobuf:"varint,13,opt,name=v1_prefix,json=v1Prefix,proto3" json:"v1_prefix,omitempty"`                        // the prefix is in the rule itself, not in a filter
 	FilterAnd          bool                   `protobuf:"varint,14,opt,name=filter_and,json=filterAnd,proto3" json:"filter_and,omitempty"`                     // the filter is written with And
 	HasFilterPrefix    bool                   `protobuf:"varint,17,opt,name=has_filter_prefix,json=hasFilterPrefix,proto3" json:"has_filter_prefix,omitempty"` // Filter has a Prefix, perhaps an empty one
-	// Only for GET, which returns the rule as it was sent. Rules of 1.0.0 lack these fields.
+	// Only for GET, which returns the rule as it was sent. Rules of build 1cb95526 lack these fields.
 	TagOrder      []string `protobuf:"bytes,18,rep,name=tag_order,json=tagOrder,proto3" json:"tag_order,omitempty"`  // the keys of tags
 	NoFilter      bool     `protobuf:"varint,19,opt,name=no_filter,json=noFilter,proto3" json:"no_filter,omitempty"` // the rule has neither Prefix nor Filter
 	unknownFields protoimpl.UnknownFields
@@ -6277,7 +6277,7 @@ type NotificationTarget struct {
 	Prefix string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Suffix string                 `protobuf:"bytes,5,opt,name=suffix,proto3" json:"suffix,omitempty"`
 	Kind   string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"` // Queue, Topic, CloudFunction: the element it was configured with
-	// Only for GET: the names of the filter's rules, in the order and spelling that were sent. 1.0.0 stored none.
+	// Only for GET: the names of the filter's rules, in the order and spelling that were sent. Build 1cb95526 stored none.
 	FilterNames   []string `protobuf:"bytes,7,rep,name=filter_names,json=filterNames,proto3" json:"filter_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -21257,7 +21257,7 @@ type ReleasedLocks struct {
 	Counts         []*ReleasedLocks_Count `protobuf:"bytes,1,rep,name=counts,proto3" json:"counts,omitempty"`
 	Next           []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                            // empty on the last page
 	DefaultRemains bool                   `protobuf:"varint,3,opt,name=default_remains,json=defaultRemains,proto3" json:"default_remains,omitempty"` // the default retention of the bucket is the work of that access key or user
-	UntilNs        int64                  `protobuf:"varint,4,opt,name=until_ns,json=untilNs,proto3" json:"until_ns,omitempty"`                      // as in the request; 0 from 1.0.0-rc.2, which ignores the end
+	UntilNs        int64                  `protobuf:"varint,4,opt,name=until_ns,json=untilNs,proto3" json:"until_ns,omitempty"`                      // as in the request; 0 from build 5227628b, which ignores the end
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -21757,7 +21757,7 @@ type ListOpenings struct {
 	From          []byte                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`                                         // Openings.next of the previous page
 	Writers       []string               `protobuf:"bytes,5,rep,name=writers,proto3" json:"writers,omitempty"`                                   // the users of the suspects, because a version does not record the access key
 	SinceNs       int64                  `protobuf:"varint,6,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`                   // for writers
-	ComparesBytes bool                   `protobuf:"varint,7,opt,name=compares_bytes,json=comparesBytes,proto3" json:"compares_bytes,omitempty"` // unset in version 1.0.0, which would misread the response
+	ComparesBytes bool                   `protobuf:"varint,7,opt,name=compares_bytes,json=comparesBytes,proto3" json:"compares_bytes,omitempty"` // unset in build 1cb95526, which would misread the response
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

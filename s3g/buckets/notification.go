@@ -168,7 +168,7 @@ func notificationDocument(c *notification.Config) *s3xml.NotificationConfigurati
 func keyFilter(r *notification.Rule) (f s3xml.NotificationFilter) {
 	values := map[string]string{"prefix": r.Prefix, "suffix": r.Suffix}
 	names := r.FilterNames
-	// FilterNames has the client's spelling and order. Release 1.0.0 did not store them, so for its rules, the names
+	// FilterNames has the client's spelling and order. Build 1cb95526 did not store them, so for its rules, the names
 	// that have a value are listed.
 	if len(names) == 0 {
 		names = slices.DeleteFunc([]string{"prefix", "suffix"}, func(name string) bool { return values[name] == "" })

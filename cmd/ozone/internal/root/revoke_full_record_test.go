@@ -59,7 +59,7 @@ func TestThiefWithAFullRecordCanBeRevoked(t *testing.T) {
 	a.wantLockedOut(last)
 }
 
-// Version 1.0.0 let a document grow to om's limit. Such a document must not protect the thief's other users.
+// Build 1cb95526 let a document grow to om's limit. Such a document must not protect the thief's other users.
 func TestRevokeGoesOnAfterARefusal(t *testing.T) {
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
