@@ -60,7 +60,7 @@ func (d *disk) testSpeed(ctx context.Context, bytes int) error {
 	return ozerr.Wrap(ozerr.DiskFailed, err, "disk %s", d.Dir)
 }
 
-// probe checks that the disk is mounted and, if write is set, that it can store a file of size bytes. A failed probe
+// probe checks that the disk is mounted and, if write is set, that it can store a small file. A failed probe
 // does not take the disk out of use. It only triggers the regular health check, which makes that decision.
 func (d *disk) probe(ctx context.Context, write bool) error {
 	if d.checkFileMu.LockContext(ctx) != nil {
