@@ -9,10 +9,11 @@ import (
 	"strings"
 )
 
-// dialect is a way in which a signer differs from botocore and the SDK for Java.
+// dialect is a way in which a signer differs from the SDK for Java.
 type dialect struct {
 	keepsTabs       bool // tabs in the value of a header are not treated as spaces
 	keepsValueOrder bool // parameters with the same name are not sorted by value, as in minio-go
+	foldsUnicode    bool // all of Unicode's spaces count as spaces, as in botocore and minio-go
 }
 
 // canonicalRequest returns the "canonical request" of Signature Version 4: the text whose hash is signed. Clients
@@ -31,7 +32,7 @@ func (a Auth) canonicalRequest(r *http.Request, path string, d dialect) string {
 		name = strings.ToLower(name)
 		b.WriteString(name)
 		b.WriteByte(':')
-		writeHeader(&b, r, name, d.keepsTabs)
+		writeHeader(&b, r, name, d)
 		b.WriteByte('\n')
 	}
 	b.WriteByte('\n')
@@ -43,7 +44,7 @@ func (a Auth) canonicalRequest(r *http.Request, path string, d dialect) string {
 
 // writeHeader writes the values of a header as they are signed: trimmed, with single spaces, and joined by commas.
 // net/http keeps Host, Content-Length and Transfer-Encoding in fields of the request, so r.Header may lack them.
-func writeHeader(b *strings.Builder, r *http.Request, name string, keepTabs bool) {
+func writeHeader(b *strings.Builder, r *http.Request, name string, d dialect) {
 	values := r.Header.Values(name)
 	switch {
 	case name == "host":
@@ -59,8 +60,20 @@ func writeHeader(b *strings.Builder, r *http.Request, name string, keepTabs bool
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		writeTrimmed(b, v, keepTabs)
+		if d.foldsUnicode && mayFold(name, v) {
+			v = strings.Join(strings.Fields(v), " ")
+		}
+		writeTrimmed(b, v, d.keepsTabs)
 	}
+}
+
+// mayFold reports whether it is harmless that a signature does not cover the Unicode spaces in a header. The holder of
+// a presigned URL could otherwise spoil a condition or a content type, or name another source.
+func mayFold(name, value string) bool {
+	if strings.HasPrefix(name, "x-amz-meta-") {
+		return true
+	}
+	return name != "x-amz-copy-source" && value == strings.TrimSpace(value)
 }
 
 // writeTrimmed writes a header value in the form that is signed: without white space at its ends, and with each run of

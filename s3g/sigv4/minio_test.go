@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7/pkg/signer"
 
@@ -77,6 +78,32 @@ func TestAgainstMinio(t *testing.T) {
 					t.Errorf("%d bytes, trailing %v: changed bytes pass", size, trailing)
 				}
 			}
+		}
+	}
+}
+
+func TestUnicodeSpacesInHeaders(t *testing.T) {
+	const screenshot = "attachment; filename=9.41\u202fAM.png"
+	for _, c := range []struct {
+		name, signed, sent string
+		isValid            bool
+	}{
+		{"Content-Disposition", screenshot, screenshot, true},
+		{"X-Amz-Meta-Name", "a \u3000b\u00a0", "a \u3000b\u00a0", true},
+		{"If-None-Match", "*", "*\u00a0", false},
+		{"Content-Disposition", "attachment", "\u00a0attachment", false},
+		{"X-Amz-Copy-Source", "b/a b", "b/a\u00a0b", false},
+	} {
+		r := httptest.NewRequest("PUT", "http://host/b/k", nil)
+		r.Header.Set(c.name, c.signed)
+		r = signer.PreSignV4(*r, "key", "secret", "", "us-east-1", 600)
+		r.Header.Set(c.name, c.sent)
+		a, err := sigv4.Parse(r, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := a.Verify(r, "secret"); (err == nil) != c.isValid {
+			t.Errorf("%s: %q, signed as %q: got %v, want valid: %v", c.name, c.sent, c.signed, err, c.isValid)
 		}
 	}
 }

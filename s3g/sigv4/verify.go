@@ -58,7 +58,7 @@ func (a Auth) verifyV4(r *http.Request, secret string) error {
 			firstString = s
 			firstRequest = request
 		}
-		for _, d := range []dialect{{keepsTabs: true}, {keepsValueOrder: true}} {
+		for _, d := range []dialect{{keepsTabs: true}, {keepsValueOrder: true}, {foldsUnicode: true}} {
 			other := a.canonicalRequest(r, path, d)
 			if other != request && hmac.Equal(hmacSHA256(key, a.stringToSign(other)), given) {
 				return nil

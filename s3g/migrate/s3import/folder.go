@@ -202,7 +202,9 @@ func whyRefused(v version) string {
 	header := http.Header{}
 	v.AddProperties(header)
 	for name, values := range header {
-		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(values[0]) {
+		isValid := httpguts.ValidHeaderFieldName(name) && httpguts.ValidHeaderFieldValue(values[0])
+		canBeSigned := strings.HasPrefix(name, s3request.MetaPrefix) || values[0] == strings.TrimSpace(values[0])
+		if !isValid || !canBeSigned {
 			return fmt.Sprintf("HTTP cannot carry its header %q.", name) + advice
 		}
 	}
