@@ -196,7 +196,7 @@ func (o *objectImport) obstacle(v version) (d Difference, err error) {
 // whyRefused applies the rules of the gateway to a version before the copying. It returns "" if the version passes.
 func whyRefused(v version) string {
 	if !imported.IsPlausibleDate(v.Date) {
-		return "it is dated " + v.Date.UTC().Format(time.RFC3339) + "; check the clock, or upload it to MinIO again"
+		return "it is dated " + v.Date.UTC().Format(time.RFC3339) + "; check the clock, or delete this version in MinIO"
 	}
 	const advice = " Change its metadata in MinIO"
 	header := http.Header{}
