@@ -168,9 +168,14 @@ func (im *importer) reportServerSettings(dir miniodisk.Folder) {
 	if err != nil {
 		im.reportUnfixable(Difference{Kind: Unchecked, Subject: "server settings", Reason: err.Error()})
 	}
-	for _, name := range variables {
+	for _, variable := range variables {
+		name, value, hasValue := strings.Cut(variable, "=")
+		reason := `"mc admin config" has set it`
+		if hasValue {
+			reason += " to " + printable(value)
+		}
 		im.reportUnfixable(Difference{Kind: Unsupported, Subject: "server setting " + name,
-			Reason: `"mc admin config" has set it, but here only variables count (docs/reference/minio.md)`})
+			Reason: reason + ", but here only variables count (docs/reference/minio.md)"})
 	}
 }
 

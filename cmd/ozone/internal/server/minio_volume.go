@@ -124,8 +124,10 @@ func convert(ctx context.Context, folder miniodisk.Folder, o standalone.Options,
 	options := s3import.Options{Threads: conversionThreads, Overwrite: true, Exclusive: true}
 	options.Accept = strings.FieldsFunc(string(accepted), func(r rune) bool { return r == '\n' || r == '\r' })
 	// As in MinIO, a variable takes the place of a stored setting.
-	region := miniodisk.RegionVariable + "=" + o.Conf.String("mini.s3g.region")
-	overridden := map[string]bool{s3import.ServerSetting + region: true}
+	overridden := map[string]bool{}
+	if o.Conf.IsSet("mini.s3g.region") {
+		overridden[s3import.ServerSetting+miniodisk.RegionVariable] = true
+	}
 	for name := range env.read {
 		if env.values[name] != "" {
 			overridden[s3import.ServerSetting+name] = true
