@@ -130,10 +130,10 @@ func watchMinIOFiles(ctx context.Context, c *client.Client, dir string) {
 
 		// A plain file in a subfolder shows in no activity, so the comparison is also repeated from time to time.
 		wasActive := folder.Activity() != activity
-		isDue := wasActive || time.Now().After(due)
-		if isDue && !hasChanged {
-			if wasActive {
-				_ = c.ReportProblems(ctx, source, nil) // no advice while in doubt
+		isAdviceInDoubt := wasActive && !hasChanged
+		if isAdviceInDoubt || time.Now().After(due) {
+			if isAdviceInDoubt {
+				_ = c.ReportProblems(ctx, source, nil)
 			}
 			activity = folder.Activity()
 			compared = time.Now()
