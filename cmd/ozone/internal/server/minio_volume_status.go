@@ -71,12 +71,13 @@ func (c *conversion) folders() []string {
 }
 
 // advice says whether and how to remove MinIO's files.
-func (c *conversion) advice(dir string, size uint64, compared time.Time) string {
+func (c *conversion) advice(dir string, size uint64, lines int) string {
 	text := fmt.Sprintf("MinIO's files in %s take %s. ", dir, humanize.IBytes(size))
 	if c.LeftOut == 0 {
 		quoted := "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
-		command := "cd " + quoted + " && rm -rf " + strings.Join(c.folders(), " ")
-		text += compared.UTC().Format("Nothing was added to their folders until 2006-01-02 15:04 UTC. ")
+		// The count stops the command if a file has arrived since the last comparison.
+		command := fmt.Sprintf(`cd %s && set -- %s && test $(for f; do find $f; done | wc -l) -eq %d && rm -rf "$@"`+
+			" || echo Not removed: see the status after a restart", quoted, strings.Join(c.folders(), " "), lines)
 		return text + "If you need no way back, remove them: " + command
 	}
 	text += "Keep them, because only they have: " + strings.Join(c.FirstLeftOut, ", ")
@@ -84,6 +85,17 @@ func (c *conversion) advice(dir string, size uint64, compared time.Time) string 
 		text += fmt.Sprintf(", and %d more", more)
 	}
 	return text
+}
+
+// linesOfFind returns how many lines "find" prints for MinIO's folders. An error only makes the count disagree.
+func (c *conversion) linesOfFind(ctx context.Context, dir string) (lines int) {
+	for _, name := range c.folders() {
+		_ = filepath.WalkDir(filepath.Join(dir, name), func(path string, _ fs.DirEntry, _ error) error {
+			lines += 1 + strings.Count(path, "\n")
+			return ctx.Err()
+		})
+	}
+	return lines
 }
 
 // minioBuckets returns the folders in dir that belong to MinIO. They must be neither removed nor made into buckets.
@@ -119,7 +131,8 @@ func watchMinIOFiles(ctx context.Context, c *client.Client, dir string) {
 		size += dirsize.Until(ctx, filepath.Join(dir, name))
 	}
 	var activity int64
-	var compared, due time.Time
+	var lines int
+	var due time.Time
 	for {
 		_, systemErr := os.Lstat(filepath.Join(dir, miniodisk.SystemFolder))
 		_, recordErr := os.Lstat(filepath.Join(store, recordFile))
@@ -136,14 +149,15 @@ func watchMinIOFiles(ctx context.Context, c *client.Client, dir string) {
 				_ = c.ReportProblems(ctx, source, nil)
 			}
 			activity = folder.Activity()
-			compared = time.Now()
+			began := time.Now()
+			lines = record.linesOfFind(ctx, dir) // first, so that the comparison covers all that is counted
 			hasChanged = record.isOutdated(ctx, folder)
-			due = time.Now().Add(idleFactor * time.Since(compared))
+			due = time.Now().Add(idleFactor * time.Since(began))
 		}
 		if hasChanged {
 			_ = c.ReportProblems(ctx, source, []problems.Found{{Kind: problems.MinIOHasWritten, Items: []string{dir}}})
 		} else if folder.Activity() == activity {
-			_ = c.ReportNote(ctx, source, client.Note{Kind: "minio-files", Text: record.advice(dir, size, compared)})
+			_ = c.ReportNote(ctx, source, client.Note{Kind: "minio-files", Text: record.advice(dir, size, lines)})
 		}
 		if !ticks.Sleep(ctx, time.Second) {
 			return

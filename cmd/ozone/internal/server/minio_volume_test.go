@@ -187,6 +187,9 @@ func TestStartOnMinIOVolume(t *testing.T) {
 			v.must(v.do("admin", "HEAD", "empty").Expect(404))
 
 			_, command, _ := strings.Cut(v.note(), "remove them: ")
+			v.must(os.WriteFile(v.dir+"/files/a/late.sql", nil, 0o600))
+			v.must(exec.CommandContext(t.Context(), "sh", "-c", command).Run())
+			v.must(os.Remove(v.dir + "/files/a/late.sql")) // the command has spared it
 			v.must(exec.CommandContext(t.Context(), "sh", "-c", command).Run())
 			if left := v.filesOfMinIO(); len(left) > 0 {
 				t.Errorf("%q has left %v", command, left)
