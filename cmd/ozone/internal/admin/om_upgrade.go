@@ -100,19 +100,30 @@ to an older version afterwards.
 
   ozone admin om finalize`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
-			// A leader raises the level only to its own, so an old one would report success.
+			errOld := ozerr.New(ozerr.InvalidArgument,
+				"the leading metadata server runs an older version than this command: upgrade it first")
 			group, err := c.Roles(ctx)
 			if err != nil {
 				return err
 			}
 			if group.SupportedLevel < ompb.FeatureLevel {
-				return ozerr.New(ozerr.InvalidArgument,
-					"the leading metadata server runs an older version than this command: upgrade it first")
+				return errOld
 			}
 			if err := c.FinalizeOMs(ctx); err != nil {
 				return err
 			}
-			return runOMStatus(ctx, s, c)
+			// An old leader reports success, and stays at its own level. The answer about the level may come from
+			// a follower, which learns of a change a little later.
+			for range 50 {
+				if group, err = c.Roles(ctx); err != nil {
+					return err
+				}
+				if group.FeatureLevel >= ompb.FeatureLevel {
+					return runOMStatus(ctx, s, c)
+				}
+				ticks.Sleep(ctx, 100*time.Millisecond)
+			}
+			return errOld
 		}),
 	}
 }
