@@ -87,7 +87,8 @@ func TestAdviceOnFirstPage(t *testing.T) {
 				Kind: 'full', Error: true, Title: 'The store is full', Meaning: 'Uploads fail.',
 				Items: Array(20).fill(` + quote(markupName) + `),
 				Action: 'If no undo needs them, "ozone sh bucket purge-history --all" erases them. ' +
-					'Run "docker-compose up -d". Look at "ozone x; reboot". Stop the server and run: ozone admin disk recover',
+					'Run "docker-compose up -d". Look at "ozone x; reboot". ' +
+					'Stop the server and run: ozone admin disk recover',
 			}];
 			return answer;
 		}`)

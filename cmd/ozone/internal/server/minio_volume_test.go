@@ -320,7 +320,8 @@ func TestMinIOVolumeWithWrongDigests(t *testing.T) {
 	v := newVolume(t, miniovolume.Newer)
 	v.overwriteMeta("a-b", "etag", "etag\xd9\x2000000000") // as after "minio server --no-compat"
 	v.overwriteMeta("parts", "etag", "etag\xd9\x2200000000")
-	v.overwriteMeta("packed-small.log", "\xbcx-minio-internal-inline", "\xb4x-minio-internal-crc\xc4\x0c\x08wrong-crc32")
+	v.overwriteMeta("packed-small.log", "\xbcx-minio-internal-inline",
+		"\xb4x-minio-internal-crc\xc4\x0c\x08wrong-crc32")
 	v.must(v.start())
 	for _, key := range []string{"files/a-b", "files/parts"} {
 		if etag := v.do("admin", "GET", key).ETag(); !strings.HasPrefix(etag, "00000000") {
