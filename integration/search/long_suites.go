@@ -15,7 +15,7 @@ func longSuites() []suite {
 		{name: "stalls", what: "datanode killed or frozen: longest read / write", want: "1 s / 2 s",
 			args: chaos("TestDatanodeStalls", "-chaos.strict"), say: `FIGURE`},
 		{name: "console-search", what: "the console reads 100,000 names / a million", want: "5 s / no more memory",
-			args: []string{"-run", "^TestSearch(Speed|Memory)$", "./integration/console", "-console.measure"},
+			args: []string{"-run", "^(TestSearchSpeed|TestSearchMemory)$", "./integration/console", "-console.measure"},
 			say:  `with loading|MiB after`},
 		{name: "failover", what: "leader killed or frozen, next acknowledged write", want: "p50 1.5 s, p99 3 s",
 			env: []string{"MINI_OZONE_FAILOVERS=100"}, args: []string{"-run", "^TestFailOver$", "./integration/cluster"}, say: `next acknowledged write`},
