@@ -141,7 +141,6 @@ type UndoOptions struct {
 	SingleKey     bool   // Prefix is the key of one object
 	By            string // only the changes that this user has made last to each key; "": all
 	After         []byte // UndoPlan.Next of the previous page
-	Limit         int    // 0: 1000
 	ExpectedOwner string
 	// AcceptIncomplete lets the undo restore what is left, even if some versions of the state At may be gone.
 	AcceptIncomplete bool
@@ -259,7 +258,6 @@ func planUndoRequest(ref BucketRef, opts UndoOptions, pageToken []byte) *ompb.Pl
 		SingleKey:        opts.SingleKey,
 		By:               opts.By,
 		After:            pageToken,
-		Limit:            limit32(opts.Limit),
 		AcceptIncomplete: opts.AcceptIncomplete,
 		LockFiles:        opts.LockFiles,
 		Exact:            opts.Exact,

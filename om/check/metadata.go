@@ -21,7 +21,6 @@ type metadata struct {
 	mendable map[*ompb.Finding]bool
 
 	sum           rowSum
-	sumDiffers    bool
 	versions      uint64
 	blocks, bytes uint64  // that are in use
 	highestIDs    blockID // the highest ids that a container and a block in use have
@@ -117,7 +116,6 @@ func (p *pass) checkRowSum() {
 	if p.sum == written {
 		return
 	}
-	p.sumDiffers = true
 	p.mend = &ompb.Mend{} // drop the planned corrections, since they were derived from damaged rows
 	// A report takes only a limited number of errors, and a damaged database may have used them up. The root cause must
 	// not be left out, so restart the count towards that limit. The errors found so far stay in the report.

@@ -138,9 +138,7 @@ var (
 	BucketNotEmpty     = def("BucketNotEmpty", 409, "The bucket you tried to delete is not empty")
 	InvalidBucketState = def("InvalidBucketState", 409,
 		"The request is not valid for the current state of the bucket.")
-	ObjectAlreadyExists = def("ObjectAlreadyExists", 409, "The specified object already exists.")
-	OperationAborted    = def("OperationAborted", 409,
-		"A conflicting conditional operation is currently in progress against this resource. Try again.")
+	ObjectAlreadyExists  = def("ObjectAlreadyExists", 409, "The specified object already exists.")
 	MissingContentLength = def("MissingContentLength", 411, "You must provide the Content-Length HTTP header.")
 	PreconditionFailed   = def("PreconditionFailed", 412,
 		"At least one of the pre-conditions you specified did not hold")

@@ -19,7 +19,6 @@ const sentences = {
   BucketNotEmpty: 'The bucket is not empty.',
   NoSuchBucket: 'There is no bucket with this name.',
   NoSuchKey: 'There is no object with this name.',
-  OperationAborted: 'Someone else is changing this. Try again in a moment.',
   ServiceUnavailable: 'A part of the store does not respond. Check that om and the datanodes are running.',
   SlowDown: 'The server is busy. Try again in a moment.',
   'Access Denied': 'You do not have permission to do this.',
@@ -37,7 +36,7 @@ export class S3Error extends Error {
   }
 
   /** Whether the same request may succeed later. */
-  get passing() { return this.status === 0 || this.status >= 500 || this.code === 'OperationAborted'; }
+  get passing() { return this.status === 0 || this.status >= 500; }
 
   /** Returns the error in the body of a response. */
   static parse(status, body) {
