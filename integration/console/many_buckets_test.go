@@ -26,4 +26,8 @@ func consoleManyBuckets(t *testing.T, ctx context.Context) {
 	b.click("Show 490 more")
 	b.click("Next page")
 	b.sees("videos")
+	b.fill("Name begins with", "team499")
+	b.press("\r")
+	b.misses("videos")
+	b.sees("team499")
 }

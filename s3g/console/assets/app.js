@@ -98,7 +98,8 @@ export class App {
     this.main.ariaBusy = 'true';
     closeDialogs();
     const page = parameters();
-    if (page.prefix && !page.view && !page.prefix.endsWith('/')) { // typed by hand; it would also match other folders
+    const isFolder = page.bucket && page.prefix && !page.view;
+    if (isFolder && !page.prefix.endsWith('/')) { // typed by hand; it would also match other folders
       page.prefix += '/';
       history.replaceState(null, '', this.url(page));
     }
