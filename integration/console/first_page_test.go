@@ -100,6 +100,12 @@ func TestAdviceOnFirstPage(t *testing.T) {
 	b.shot("first-problem")
 	b.click("What is affected")
 	b.sees(markupName)
+	b.execute(`addEventListener('click', event => {
+		window.opened = !event.defaultPrevented && event.target.href;
+		event.preventDefault(); // another tab would stop this one
+	}, { once: true })`)
+	b.click("About this problem")
+	b.waits("window.opened === %s", c.Endpoint()+"/_console/problems#full")
 
 	b.execute("window.fetch = () => new Promise(() => {})")
 	b.click("Overview")

@@ -62,7 +62,7 @@ export class App {
 
   /** Opens links to the console without loading the page again. */
   #follow(event) {
-    const link = event.target.closest('a[href^="/_console/"]');
+    const link = event.target.closest('a[href^="/_console/"]:not([target])');
     if (!link || event.button || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
     event.preventDefault();
     history.pushState(null, '', link.href);
