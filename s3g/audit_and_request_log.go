@@ -243,8 +243,7 @@ func storeFailed(outcome *request.Outcome) bool {
 	// The status of an aborted response says nothing: a download that breaks off midway has already sent 200. The store
 	// is to blame unless the client went away.
 	if w.Abort {
-		clientHasGone := w.Undelivered || outcome.Request.Context().Err() != nil
-		return !clientHasGone
+		return !outcome.ClientHasGone()
 	}
 
 	// 501 only means that the client has asked for an unsupported feature.

@@ -57,6 +57,12 @@ func TestLiveRequests(t *testing.T) {
 	s3.Do(t.Context(), "GET", "/photos?cors", nil, "X-Ozone-Console", "1")
 	b.sees("GetBucketCors")
 
+	s3.MustPut(t, "/photos/large", make([]byte, 32<<20))
+	download, err := s3.Open(t.Context(), "GET", "/photos/large", nil, 0)
+	check(t, err)
+	check(t, download.Body.Close())
+	b.sees("ClientDisconnected The client has closed the connection")
+
 	b.execute("dispatchEvent(new Event('pagehide'))")
 	b.sees("The stream broke")
 	b.sees("Live")

@@ -111,6 +111,12 @@ func (o *Outcome) Failure() (code, reason string) {
 	return code, reason
 }
 
+// ClientHasGone reports whether the response has broken off because the client has disconnected or stopped reading.
+func (o *Outcome) ClientHasGone() bool {
+	isUnheard := o.Response.Undelivered || o.Request.Context().Err() != nil
+	return o.Response.Abort && isUnheard
+}
+
 // Deny returns AccessDenied, and records the reason for the audit log.
 func (r *Request) Deny(reason string) *s3err.Error {
 	denial := authz.Decision{Reason: reason}

@@ -36,6 +36,10 @@ func summarize(o *request.Outcome, secure bool) traceSummary {
 	if _, isInternal := errors.AsType[*ozerr.Error](o.Err); isInternal && !hidesCause(o.Response.Status) {
 		s.Reason = request.Translate(r, o.Err).Message
 	}
+	if o.ClientHasGone() {
+		s.Code = "ClientDisconnected" // as in MinIO
+		s.Reason = "The client has closed the connection, or stopped reading, before the end of the response."
+	}
 	if method := r.Header.Get("Access-Control-Request-Method"); method != "" && o.Err != nil {
 		s.Reason = "For " + method + " from " + r.Header.Get("Origin") + ": " + s.Reason
 	}
