@@ -108,6 +108,9 @@ func TestReasonsOfRefusedRequests(t *testing.T) {
 	b.sees("neither policy nor the ACL")
 	as("alice", "wrong").Do(t.Context(), "HEAD", object, nil)
 	b.sees("The secret key is wrong")
+	anonymous.Do(t.Context(), "POST", "/", []byte("Action=ListUsers&Version=2010-05-08"),
+		"Content-Type", "application/x-www-form-urlencoded")
+	b.sees("MissingAuthenticationToken Request is missing")
 	anonymous.Do(t.Context(), "GET", object, nil)
 	b.sees("The request has no access key")
 	anonymous.Do(t.Context(), "GET", object+"?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Date=20200101T000000Z"+

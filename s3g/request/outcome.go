@@ -98,12 +98,15 @@ func (o *Outcome) Deleted(results []Deletion) { o.Deletions = results }
 // Failed implements Recorder.
 func (o *Outcome) Failed(err error) { o.Err = err }
 
-// Failure returns the S3 code and the text of the request's error, without credentials; both are "" after a success.
+// Failure returns the code and the text of the request's error, without credentials; both are "" after a success.
 func (o *Outcome) Failure() (code, reason string) {
 	if o.Err == nil {
 		return "", ""
 	}
 	code = Translate(o.Request, o.Err).Code
+	if e := iam.AsError(o.Err); e != nil && code == s3err.InternalError.Code { // S3 does not know the errors of IAM
+		code = e.Code
+	}
 	reason = o.Err.Error()
 	if quotesCredentials := strings.HasPrefix(code, "Authorization"); quotesCredentials {
 		reason, _, _ = strings.Cut(reason, `"`)
