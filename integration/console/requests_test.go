@@ -72,6 +72,8 @@ func TestLiveRequests(t *testing.T) {
 	b.execute(`window.fetch = async () => new Response('{"missed":7}\n')`)
 	b.click("Requests")
 	b.sees("dropped 7 requests")
+	b.sees("photos/large")
+	b.sees("while you were on other pages")
 }
 
 func TestReasonsOfRefusedRequests(t *testing.T) {
@@ -132,6 +134,11 @@ func TestReasonsOfRefusedRequests(t *testing.T) {
 	b.sees("free for objects")
 	b.sees("ozone backup --help --om 127.0.0.1:")
 	b.shot("overview-secure")
+	b.click("Sign out")
+	signIn("admin", "admin-secret")
+	b.click("Requests")
+	b.sees("0 requests received")
+	b.misses("cat.jpg")
 }
 
 func TestTraceReportsMissedRequests(t *testing.T) {

@@ -34,6 +34,7 @@ export class App {
     this.main = document.getElementById('main');
     this.s3 = new S3(region, this.secure, this.secure ? load() : null);
     this.rights = [];
+    this.recentRequests = null; // of the page Requests
     this.uploads = new Uploads(this);
     acceptDrops(this);
     if (!this.secure) shrinkableBanner();

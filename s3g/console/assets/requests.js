@@ -30,8 +30,9 @@ class Recent {
 }
 
 export function requestsPage(app, _, signal) {
-  const recent = new Recent();
-  const stream = { state: 'Connecting…', missed: 0, ofConsole: 0, broken: null };
+  // The rows stay while the user mends a policy on another page.
+  const recent = app.recentRequests ??= new Recent();
+  const stream = { state: 'Connecting…', missed: 0, ofConsole: 0, broken: null, wasClosed: recent.total > 0 };
   let paused = null; // what had arrived when the pause began
   let timer = 0;
 
@@ -100,7 +101,7 @@ export function requestsPage(app, _, signal) {
     else setTimeout(follow, reconnectDelay);
   }
 
-  draw();
+  refilter();
   follow();
   return [h('div', { class: 'head' }, h('h1', {}, 'Requests'), state),
     h('p', { class: 'lead dim' }, `Covers all ports of the one gateway that answers this page at ${location.host}. `,
@@ -109,7 +110,8 @@ export function requestsPage(app, _, signal) {
 
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: 'medium' });
 
-const describeGaps = ({ missed, broken }) => [
+const describeGaps = ({ missed, broken, wasClosed }) => [
+  wasClosed && 'Requests that arrived while you were on other pages are missing here.',
   missed && `The gateway dropped ${count(missed, 'request')} from this list, because the page could not keep up.`,
   broken && `The stream broke at ${clock.format(broken)}. Requests during the interruption are missing here.`,
 ].filter(Boolean).join(' ');

@@ -16,6 +16,7 @@ export const load = () => JSON.parse(sessionStorage.getItem(item));
 export function signOut(app) {
   if (app.uploads.active().length && !confirm('Cancel the uploads and sign out?')) return;
   app.uploads.clear();
+  app.recentRequests = null;
   sessionStorage.removeItem(item);
   app.s3 = new S3(app.s3.region, app.secure);
   app.go({});
