@@ -140,6 +140,16 @@ func refreshList(b *tab, s3 *s3raw.Client) {
 	b.sees("an invoice")
 	b.click("Close")
 
+	for i := range 40 {
+		s3.MustPut(b.t, fmt.Sprintf("/shop/f%02d/inner.txt", i), nil)
+	}
+	b.click("Refresh")
+	b.click("f39")
+	b.firstRow("inner.txt")
+	b.execute("history.back()")
+	b.firstRow("f00")
+	b.follows("scrollY > 0")
+
 	s3.MustPut(b.t, "/shop/z.txt", nil) // nearly always in the same second
 	earlier := time.Now()
 	testenv.Eventually(b.t, "the next millisecond", func() bool { return time.Since(earlier) > time.Millisecond })

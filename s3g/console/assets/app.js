@@ -66,6 +66,7 @@ export class App {
     const link = event.target.closest('a[href^="/_console/"]:not([target])');
     if (!link || event.button || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
     event.preventDefault();
+    history.replaceState({ scrollY }, ''); // for the Back button
     history.pushState(null, '', link.href);
     close();
     this.#visit();
@@ -148,7 +149,7 @@ export class App {
     const heading = this.main.querySelector('[autofocus]') ?? this.main.querySelector('h1');
     if (heading?.localName === 'h1') heading.tabIndex = -1;
     heading?.focus({ preventScroll: true });
-    scrollTo(0, 0);
+    scrollTo(0, history.state?.scrollY ?? 0);
   }
 
   /** Returns what went wrong and what to do. again repeats what failed. */
