@@ -72,6 +72,9 @@ func previewTexts(b *tab, s3 *s3raw.Client) {
 		}
 		b.press(kb.ArrowRight)
 	}
+	s3.MustPut(b.t, "/texts/l.log", []byte(log+"a later line\n"))
+	b.waits("dispatchEvent(new Event(%s))", "focus")
+	b.waits(shows, "a later line")
 	const text = "(pre => pre.scrollWidth === pre.clientWidth && pre.scrollTop > 0 && " +
 		"getComputedStyle(pre).overflowY === %s)(document.querySelector('.preview pre'))"
 	b.waits(text, "hidden")

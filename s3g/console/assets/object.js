@@ -17,6 +17,7 @@ export function objectDialog(app, page) {
   let key = page.object;
   let changed = false;
   let shownRow;
+  const viewer = { enlarge: toggleSize, atEnd: false };
   const listedRow = () => JSON.stringify(list.entries.find(entry => entry.key === key));
   const heading = h('h2', { id: 'object-name', tabindex: '-1', autofocus: true });
   const dialog = h('dialog', { class: 'drawer', 'aria-labelledby': 'object-name' });
@@ -31,6 +32,7 @@ export function objectDialog(app, page) {
     body.querySelector('.preview pre')?.focus({ preventScroll: true }); // so that the keyboard scrolls it
   }
   function show(object) {
+    if (object !== key) viewer.atEnd = false;
     key = object;
     shownRow = listedRow();
     history.replaceState(null, '', app.url({ ...page, object }));
@@ -38,7 +40,7 @@ export function objectDialog(app, page) {
     if (body.contains(document.activeElement)) heading.focus();
     // Each object has an element of its own, so a late response cannot appear under another name.
     const old = body;
-    body = objectBody(app, { bucket: page.bucket, key }, toggleSize, () => { changed = true; });
+    body = objectBody(app, { bucket: page.bucket, key }, viewer, () => { changed = true; });
     old.replaceWith(body);
   }
   function followList() {
@@ -60,7 +62,7 @@ export function objectDialog(app, page) {
 }
 
 /** Returns the element that loads and shows an object. changed runs when the user has changed the object. */
-function objectBody(app, target, enlarge, changed) {
+function objectBody(app, target, viewer, changed) {
   const body = h('div', { class: 'body' });
   const update = () => {
     changed();
@@ -69,7 +71,7 @@ function objectBody(app, target, enlarge, changed) {
   const show = async () => {
     try {
       const { headers } = await app.s3.send('HEAD', target);
-      body.replaceChildren(actions(app, target), preview(app.s3, target, headers, enlarge),
+      body.replaceChildren(actions(app, target), preview(app.s3, target, headers, viewer),
         properties(target.key, headers),
         section('Share', () => share(app, target)), ...app.visitor ? [] : [
           app.may('s3:ListBucketVersions') && section('Versions', () => versionTable(app, target, update)),

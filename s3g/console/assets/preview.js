@@ -26,7 +26,7 @@ function mediaType(key, type) {
 export const isText = (key, headers) => !mediaType(key, headers.get('content-type') ?? '');
 
 /** Returns an element that shows the object, or one of its versions if target.query has a versionId. */
-export function preview(s3, target, headers, enlarge) {
+export function preview(s3, target, headers, viewer = { enlarge: null, atEnd: false }) {
   const declared = headers.get('content-type') ?? '', type = mediaType(target.key, declared), name = target.key.split('/').pop();
   const box = h('div', { class: 'preview' });
   const frame = type === 'application/pdf';
@@ -43,7 +43,7 @@ export function preview(s3, target, headers, enlarge) {
     case 'audio': box.append(h('audio', { src, controls: true, preload: 'metadata', 'aria-label': name, onerror: failed })); break;
     case 'video': box.append(h('video', { src, controls: true, preload: 'metadata', 'aria-label': name, onerror: failed })); break;
     case 'application': box.append(h('iframe', { src, title: name })); break;
-    default: showText(s3, target, headers, box, enlarge);
+    default: showText(s3, target, headers, box, viewer);
   }
   return box;
 }

@@ -4,8 +4,12 @@ import { h, problem, size } from './dom.js';
 import { indentJSON, isJSON } from './indent_json.js';
 import { readText } from './read_text.js';
 
-/** Shows an object in a box if it is text. enlarge opens the larger view, where there is one. */
-export function showText(s3, target, headers, box, enlarge) {
+/**
+ * Shows an object in a box if it is text. viewer.enlarge opens the larger view, where there is one. viewer.atEnd
+ * remembers the user's choice, so that the end of a growing log stays in view.
+ */
+export function showText(s3, target, headers, box, viewer) {
+  const { enlarge } = viewer;
   const namedJSON = /\.json(\.gz)?$/i.test(target.key) || /json/i.test(headers.get('content-type'));
   const say = text => h('p', { class: 'dim' }, text);
   const content = h('div', { class: 'content' }, say('Loading…'));
@@ -18,6 +22,7 @@ export function showText(s3, target, headers, box, enlarge) {
 
   let requests = 0;
   async function show(atEnd) {
+    viewer.atEnd = atEnd;
     const request = ++requests;
     const part = await readText(s3, target, headers, atEnd).catch(error => error);
     if (request !== requests) return;
@@ -50,5 +55,5 @@ export function showText(s3, target, headers, box, enlarge) {
     fit();
     new ResizeObserver(() => requestAnimationFrame(fit)).observe(pre); // an observer itself must not change sizes
   }
-  show(false);
+  show(viewer.atEnd);
 }
