@@ -91,6 +91,8 @@ func searchAllNames(b *tab, s3 *s3raw.Client) {
 	b.sees("1 folder found. 12,000 names read")
 	b.fill("Search names", "s3://shop/events/0000007.json ")
 	b.firstRow("events/0000007.json")
+	b.fill("Search names", "http://localhost:9878/shop/events%2F0000008.json?X-Amz-Expires=60")
+	b.firstRow("events/0000008.json")
 }
 
 func unfinishedSearch(b *tab, s3 *s3raw.Client) {

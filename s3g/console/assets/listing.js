@@ -84,6 +84,16 @@ async function* scan(s3, page, start, signal) {
   } while (token);
 }
 
+/** Returns the path if the text is the URL of an object, and otherwise the text. */
+function withoutOrigin(text) {
+  if (!/^https?:\/\/[^/]+\/./.test(text)) return text;
+  try {
+    return decodeURIComponent(new URL(text).pathname);
+  } catch {
+    return text;
+  }
+}
+
 /**
  * Returns a function that gets each object below the folder, in the order of S3, and returns the rows for it.
  * A folder whose name has the text is one row, which stands for its contents. "Newest first" has only objects.
@@ -93,9 +103,10 @@ function matcher({ bucket, prefix = '', search = '', sort }) {
   const wanted = comparable(search.trim() || search);
   const pathOf = key => comparable(key.slice(prefix.length));
 
-  // A path that is pasted from a log also has the folder, and perhaps the bucket.
+  // A path or URL that is pasted from a log also has the folder, and perhaps the bucket.
+  const fullPath = comparable(withoutOrigin(search.trim()));
   const folderPaths = [`s3://${bucket}/`, `/${bucket}/`, `${bucket}/`, '/', ''].map(root => comparable(root + prefix));
-  const pasted = folderPaths.filter(path => wanted.startsWith(path)).map(path => wanted.slice(path.length));
+  const pasted = folderPaths.filter(path => fullPath.startsWith(path)).map(path => fullPath.slice(path.length));
   const endOfMatch = path => {
     const at = path.lastIndexOf(wanted);
     return at >= 0 ? at + wanted.length : pasted.find(rest => rest && path.startsWith(rest))?.length ?? -1;
