@@ -63,8 +63,8 @@ var hardwareEntries = [...]Entry{{
 	Counts:   "disk",
 	Title:    "lost",
 	Meaning:  "The store uses the other disks, and fewer of them may fail.",
-	Advice: `Mount the disk again, or an empty one in its place: it is used within seconds. "ozone admin disk ` +
-		`replace OLD NEW" uses another folder, and "ozone admin disk remove OLD" goes on with fewer disks.`,
+	Advice: `Mount the disk again, or an empty one in its place: it is used within seconds. To use another ` +
+		`folder, run "ozone admin disk replace OLD NEW". To go on with fewer disks, run "ozone admin disk remove OLD".`,
 }, {
 	Kind:     DisksRebuilding,
 	Severity: Warning,
