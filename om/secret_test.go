@@ -74,12 +74,14 @@ func TestSecrets(t *testing.T) {
 	if other := submit(t, s, secretRequest("bob", get, "")).GetUser().Secret; other == made.Secret {
 		t.Error("two users got the same secret, want different ones")
 	}
-	for _, bad := range []string{"", "7-chars", "with a space", "ümlautümlaut", strings.Repeat("x", 257)} {
+	for _, bad := range []string{"", "7-chars", "pasted-space ", "line\nbreak", strings.Repeat("x", 257)} {
 		wantError(t, s, secretRequest("alice", set, bad), ozerr.InvalidArgument)
 	}
-	submit(t, s, secretRequest("alice", set, "8-chars!"))
-	if got := submit(t, s, secretRequest("alice", verify, "")).GetUser().Secret; got != "8-chars!" {
-		t.Errorf("set, but it is %q", got)
+	for _, good := range []string{"with a space", "ümlautümlaut", "8-chars!"} {
+		submit(t, s, secretRequest("alice", set, good))
+		if got := submit(t, s, secretRequest("alice", verify, "")).GetUser().Secret; got != good {
+			t.Errorf("secret: got %q, want %q", got, good)
+		}
 	}
 	find := &ompb.Request{Op: &ompb.Request_FindUser{FindUser: &ompb.FindUser{Name: "alice"}}}
 	found := submit(t, s, find).GetUser()

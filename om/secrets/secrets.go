@@ -5,6 +5,8 @@ package secrets
 import (
 	"context"
 	"crypto/rand"
+	"strings"
+	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -96,10 +98,9 @@ func checkSecret(secret string) error {
 	if len(secret) < minSecret || len(secret) > maxSecret {
 		return ozerr.New(ozerr.InvalidArgument, "a secret has %d to %d characters", minSecret, maxSecret)
 	}
-	for i := range len(secret) {
-		if secret[i] <= ' ' || secret[i] > '~' {
-			return ozerr.New(ozerr.InvalidArgument, "a secret has printable ASCII characters only, and no spaces")
-		}
+	// As on MinIO, a secret may be a passphrase in any language. A space at an end is a mistake in pasting.
+	if strings.ContainsFunc(secret, unicode.IsControl) || secret != strings.TrimSpace(secret) {
+		return ozerr.New(ozerr.InvalidArgument, "a secret has no control characters, and no space at its ends")
 	}
 	return nil
 }

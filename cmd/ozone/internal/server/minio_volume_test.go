@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/minio/highwayhash"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
@@ -314,6 +316,32 @@ func (v *volume) overwriteMeta(key, at, replacement string) {
 	end := start + binary.BigEndian.Uint32(file[start-4:])
 	binary.BigEndian.PutUint32(file[end+1:], uint32(xxhash.Sum64(file[start:end])))
 	v.must(os.WriteFile(path, file, 0o600))
+}
+
+// replaceInSetting replaces a text by one of the same length in a small object of MinIO's own, and corrects the hash
+// that precedes the content. The content begins with start.
+func (v *volume) replaceInSetting(key, start, old, replacement string) {
+	path := filepath.Join(v.dir, ".minio.sys", key, "xl.meta")
+	file, err := os.ReadFile(path)
+	v.must(err)
+	begin := bytes.Index(file, []byte(start))
+	content := file[begin:]
+	copy(content[bytes.Index(content, []byte(old)):], replacement)
+	hashKey, err := hex.DecodeString("4be734fa8e238acd263e83e6bb968552040f935da39f441497e09d1322de36a0")
+	v.must(err)
+	hash := highwayhash.Sum(content, hashKey)
+	copy(file[begin-len(hash):], hash[:])
+	v.must(os.WriteFile(path, file, 0o600))
+}
+
+func TestPassphraseOfAMinIOUserIsKept(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	const passphrase = "mein Paßwort!"
+	v.replaceInSetting("config/iam/users/reader/identity.json", `{"version"`, "reader-example", passphrase)
+	v.must(v.start())
+	s3 := s3raw.New(v.store.Endpoint())
+	s3.Sign = s3raw.SignAs("reader", passphrase)
+	v.must(s3.Do(t.Context(), "HEAD", "/files/a-b", nil).Expect(200))
 }
 
 func TestMinIOVolumeWithWrongDigests(t *testing.T) {
