@@ -143,6 +143,8 @@ func (im *importer) handleIAMDifferences(ctx context.Context, found []api.Differ
 			refusedAny = true
 			// This only saves the reason. fixOrReport reports the difference with it in the checking pass.
 			im.recordFailure(d, entry.Refusal)
+			// A new user whose secret is refused exists all the same, and the check calls that user different.
+			im.recordFailure(Difference{Kind: Different, Subject: d.Subject}, entry.Refusal)
 		}
 		if err := im.fixOrReport(ctx, d, fix); err != nil {
 			return false, err

@@ -336,8 +336,17 @@ func (v *volume) replaceInSetting(key, start, old, replacement string) {
 
 func TestPassphraseOfAMinIOUserIsKept(t *testing.T) {
 	v := newVolume(t, miniovolume.Newer)
+	const file = "config/iam/users/reader/identity.json"
+	v.replaceInSetting(file, `{"version"`, "reader-example", "reader-exampl ")
+	var lines string
+	v.onOutput = func(line string) { lines += line }
+	v.wantRefusal(acceptFile)
+	if want := "no space at its ends"; !strings.Contains(lines, want) {
+		t.Errorf("got %q, want %q in it", lines, want)
+	}
+
 	const passphrase = "mein Paßwort!"
-	v.replaceInSetting("config/iam/users/reader/identity.json", `{"version"`, "reader-example", passphrase)
+	v.replaceInSetting(file, `{"version"`, "reader-exampl ", passphrase)
 	v.must(v.start())
 	s3 := s3raw.New(v.store.Endpoint())
 	s3.Sign = s3raw.SignAs("reader", passphrase)
