@@ -106,10 +106,14 @@ var setupEntries = [...]Entry{{
 	Kind:     MinIOHasWritten,
 	Severity: Warning,
 	Title:    "MinIO's files have changed since their conversion",
-	Meaning:  "This store lacks what MinIO has written since then, so do not remove MinIO's files.",
-	Advice: `Stop MinIO. "ozone s3 import --from FOLDER --dry-run" lists the differences. Without --dry-run, it ` +
-		"copies what is missing here, including what you have deleted here. Then delete the file " +
-		".mini-ozone/minio.json in that folder, which ends this warning.",
+	Meaning: "This store lacks what MinIO has written since then, so do not remove MinIO's files. Keys and rights " +
+		"that you have revoked there still work here.",
+	Advice: "Stop MinIO. To convert again, and lose all that was written here, stop this server, delete the " +
+		"subfolder .mini-ozone, and start again. To keep both, set the administrator's keys in AWS_ACCESS_KEY_ID " +
+		`and AWS_SECRET_ACCESS_KEY, and run "ozone s3 import --from FOLDER --endpoint URL --dry-run". With ` +
+		"--overwrite in place of --dry-run, MinIO's side is copied, including what you have deleted here. Read the " +
+		"lines with extra, and remove the keys and policies that you have revoked in MinIO. Only then delete the " +
+		"file .mini-ozone/minio.json, which ends this warning.",
 }, {
 	Kind:     UnpatchedBuild,
 	Severity: Warning,

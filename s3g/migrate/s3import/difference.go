@@ -250,12 +250,15 @@ func (im *importer) report(d Difference) {
 
 // result returns an error if the check has found differences that were not accepted. It says what to do.
 func (im *importer) result() error {
+	_, isFolder := im.source.(folder)
 	var counts []string
 	for _, kind := range []string{Missing, Outdated, Different, Extra, Kept, Unsupported, Unchecked} {
 		if n := im.remaining[kind]; n > 0 {
 			count := strconv.Itoa(n) + " " + kind
 			if kind == Different && !im.Overwrite {
 				count += " (--overwrite replaces them)"
+			} else if kind == Extra && isFolder {
+				count += " (remove those yourself that were deleted or revoked in MinIO)"
 			} else if kind == Extra && !im.Delete {
 				count += " (--delete removes them)"
 			}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv/miniovolume"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -19,13 +20,15 @@ func TestImportFolderInOpenMode(t *testing.T) {
 		if r.code != code {
 			t.Errorf("want exit code %d: %v", code, r)
 		}
-		if !strings.Contains(r.out, text) {
+		if !strings.Contains(r.out+r.err, text) {
 			t.Errorf("want %q: %v", text, r)
 		}
 	}
 	want(255, "missing bucket files", "--dry-run")
 	want(0, "rights do not apply in open mode")
 	want(0, "Copied 0 objects")
+	s3raw.New(to).MustPut(t, "/later", nil)
+	want(255, "1 extra (remove those yourself")
 	if err := os.Symlink("/etc", dir+"/files/link"); err != nil {
 		t.Fatal(err)
 	}
