@@ -3,11 +3,13 @@ package s3import
 import (
 	"cmp"
 	"context"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"iter"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -20,10 +22,13 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/imported"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/miniodisk"
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	s3request "github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
@@ -74,9 +79,13 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 		}
 	})
 	progress.Counted.Store(true)
+	var notes []Difference // on what only the destination can refuse, and a dry run therefore shows as merely missing
 	if len(o.Buckets) == 0 {
-		_, err := dir.Users()
+		users, err := dir.Users()
 		refuse(Difference{Subject: "users"}, err)
+		if err == nil && o.DryRun {
+			notes = notesOnNames(users)
+		}
 		im.reportServerSettings(dir)
 	}
 	for _, name := range inventory.Buckets {
@@ -95,9 +104,22 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 			continue
 		}
 		for _, setting := range slices.Concat(bucketsetting.Imported()) {
-			_, omitted, err := b.usableSetting(ctx, setting)
-			refuse(b.settingDifference(setting), err)
+			doc, omitted, err := b.usableSetting(ctx, setting)
+			d := b.settingDifference(setting)
+			refuse(d, err)
 			b.reportOmitted(omitted)
+			if setting != "notification" {
+				continue
+			}
+			for _, arn := range targetsIn(doc) {
+				d.Kind = Missing
+				d.Reason = "it needs the target " + printable(arn) + ": set its variables MINIO_NOTIFY_*"
+				if o.HasTarget != nil && !o.HasTarget(notification.Target(arn)) {
+					im.reportUnfixable(d)
+				} else if o.DryRun {
+					notes = append(notes, Difference{Kind: Note, Subject: "on the " + d.Subject, Reason: d.Reason})
+				}
+			}
 		}
 	}
 	if ctx.Err() != nil {
@@ -108,6 +130,9 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 	}
 
 	im.Report = o.Report
+	for _, note := range notes {
+		im.report(note)
+	}
 	if n := inventory.Uploads; n > 0 {
 		im.report(Difference{Kind: Note, Subject: "on " + english.Plural(n, "unfinished upload", ""),
 			Reason: "not copied"})
@@ -117,6 +142,34 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 			Reason: "not copied, because MinIO does not show files such as " + printable(inventory.FirstStrayFile)})
 	}
 	return inventory, im.result()
+}
+
+// notesOnNames warns of the users, groups and access keys whose names MinIO allows, but Mini Ozone does not.
+func notesOnNames(users *api.IAM) (notes []Difference) {
+	add := func(entity string, names iter.Seq[string]) {
+		seen := map[string]bool{}
+		for _, name := range slices.Sorted(names) {
+			isTwin := seen[strings.ToLower(name)] && entity != api.KeyEntity
+			seen[strings.ToLower(name)] = true
+			if isTwin || strings.ContainsAny(name, " ,/") || name == identity.Anonymous {
+				notes = append(notes, Difference{Kind: Note, Subject: "on the " + entity + " " + printable(name),
+					Reason: "secure mode may refuse this name (docs/reference/import.md#rights)"})
+			}
+		}
+	}
+	add(api.UserEntity, maps.Keys(users.Users))
+	add(api.GroupEntity, maps.Keys(users.Groups))
+	add(api.KeyEntity, maps.Keys(users.Keys))
+	return notes
+}
+
+// targetsIn returns the ARNs in the notification configuration of a MinIO, whose targets are all queues.
+func targetsIn(doc []byte) (arns []string) {
+	var config struct {
+		ARNs []string `xml:"QueueConfiguration>Queue"`
+	}
+	_ = xml.Unmarshal(doc, &config) // the destination refuses a malformed document
+	return slices.Compact(slices.Sorted(slices.Values(config.ARNs)))
 }
 
 // RunFromFolder is Run with the folder of a single-drive MinIO as the source, after its Survey.

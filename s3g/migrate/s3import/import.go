@@ -53,6 +53,8 @@ type Options struct {
 	Restore bool
 	// Exclusive means that only this import, and earlier attempts of it, have written to the destination.
 	Exclusive bool
+	// HasTarget tells Survey whether the destination has the target of notifications with this id. nil: unknown.
+	HasTarget func(id string) bool
 	// Policy, if set, stands in for the bucket policy of the source, which has been removed so that all can be read.
 	Policy []byte
 	// Accept are differences, as Difference.String returns them, with which the import is complete. Delete does

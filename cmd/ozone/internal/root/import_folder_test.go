@@ -25,6 +25,14 @@ func TestImportFolderInOpenMode(t *testing.T) {
 		}
 	}
 	want(255, "missing bucket files", "--dry-run")
+	users := dir + "/.minio.sys/config/iam/users/"
+	for _, name := range []string{"ann lee", "READER"} {
+		if err := os.CopyFS(users+name, os.DirFS(users+"reader")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want(255, "on the user ann lee: secure mode may refuse", "--dry-run")
+	want(255, "on the user reader: secure mode may refuse", "--dry-run")
 	want(0, "rights do not apply in open mode")
 	want(0, "Copied 0 objects")
 	s3raw.New(to).MustPut(t, "/later", nil)

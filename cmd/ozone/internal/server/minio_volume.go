@@ -123,6 +123,11 @@ func convert(ctx context.Context, folder miniodisk.Folder, o standalone.Options,
 	activity := folder.Activity()
 	options := s3import.Options{Threads: conversionThreads, Overwrite: true, Exclusive: true}
 	options.Accept = strings.FieldsFunc(string(accepted), func(r rune) bool { return r == '\n' || r == '\r' })
+	options.HasTarget = func(id string) bool {
+		return slices.ContainsFunc(o.Conf.Strings("mini.om.notification.targets"), func(target string) bool {
+			return strings.HasPrefix(target, id+"=")
+		})
+	}
 	// As in MinIO, a variable takes the place of a stored setting.
 	overridden := map[string]bool{}
 	if o.Conf.IsSet("mini.s3g.region") {

@@ -353,6 +353,23 @@ func TestPassphraseOfAMinIOUserIsKept(t *testing.T) {
 	v.must(s3.Do(t.Context(), "HEAD", "/files/a-b", nil).Expect(200))
 }
 
+func TestMissingTargetIsRefusedBeforeCopying(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	// The notifications take the 257 bytes of the lifecycle rules.
+	doc := "<NotificationConfiguration><QueueConfiguration><Event>s3:ObjectCreated:*</Event>" +
+		"<Queue>arn:minio:sqs::OLD:webhook</Queue></QueueConfiguration></NotificationConfiguration>"
+	v.replaceInSetting("buckets/files/.metadata.bin", "\x01\x00\x01\x00\xde", "NotificationConfigXML",
+		fmt.Sprintf("NotificationConfigXML\xc5\x01\x01%-257s\xb2LifecycleConfigXML\xc4\x00", doc))
+	v.wantRefusal(acceptFile)
+	if made, _ := filepath.Glob(v.dir + "/" + unfinishedFolder); made != nil {
+		t.Error("the refusal has come after the copying")
+	}
+	v.must(v.start("mini.om.notification.targets=OLD=file:" + filepath.Join(t.TempDir(), "events")))
+	if got := v.do("admin", "GET", "files?notification").Body; !bytes.Contains(got, []byte("OLD:webhook")) {
+		t.Errorf("got the notifications %s, want those of MinIO", got)
+	}
+}
+
 func TestMinIOVolumeWithWrongDigests(t *testing.T) {
 	v := newVolume(t, miniovolume.Newer)
 	v.overwriteMeta("a-b", "etag", "etag\xd9\x2000000000") // as after "minio server --no-compat"
