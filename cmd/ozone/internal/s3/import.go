@@ -3,6 +3,7 @@ package s3
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -81,7 +82,12 @@ func importFolder(ctx context.Context, o s3import.Options, p *s3import.Progress)
 	if _, err := s3import.Survey(ctx, folder, o, p); err != nil {
 		return err
 	}
-	return s3import.RunFromFolder(ctx, folder, o, p)
+	err = s3import.RunFromFolder(ctx, folder, o, p)
+	if o.DryRun && errors.Is(err, ozerr.Unavailable) { // before changing the image, nobody has a store yet
+		return ozerr.New(ozerr.Unavailable, "the folder has nothing that would be refused, apart from any notes "+
+			"above. Only a comparison with a store was impossible: %v", err)
+	}
+	return err
 }
 
 func newImportCommand(s *cli.Session) *cobra.Command {
