@@ -146,10 +146,19 @@ func convert(ctx context.Context, folder miniodisk.Folder, o standalone.Options,
 		}
 		if d.Accepted {
 			record.leaveOut(1, d.Subject)
+		} else if d.Kind == s3import.Note {
+			fmt.Fprintln(out, d)
 		} else if reported++; reported <= shownDifferences {
 			fmt.Fprintln(out, d)
 		}
 	}
+
+	defer func() {
+		if reported > shownDifferences {
+			fmt.Fprintf(out, "… and %d more, which \"ozone s3 import --from %s --dry-run\" or the next start lists\n",
+				reported-shownDifferences, dir)
+		}
+	}()
 
 	fmt.Fprintf(out, "Converting the data of MinIO in %s. Its files stay as they are.\n", dir)
 	var progress s3import.Progress

@@ -229,6 +229,19 @@ func TestDamageInAMinIOVolumeCanBeAccepted(t *testing.T) {
 	}
 }
 
+func TestLongListOfRefusalsSaysThatItIsCut(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	for i := range shownDifferences + 30 {
+		v.must(os.Symlink("/etc", fmt.Sprint(v.dir, "/files/link", i)))
+	}
+	var last string
+	v.onOutput = func(line string) { last = line }
+	v.wantRefusal(acceptFile)
+	if want := "and 30 more"; !strings.Contains(last, want) {
+		t.Errorf("got %q, want %q in it", last, want)
+	}
+}
+
 func TestMinIOVolumeIsRefusedBeforeCopying(t *testing.T) {
 	v := newVolume(t, miniovolume.Newer)
 	v.wantRefusal("for a copy of MinIO's objects", "mini.disk.capacity=20MB")
