@@ -94,6 +94,10 @@ func storeFolder(ctx context.Context, o standalone.Options, env *environment, pr
 	if errors.Is(err, errFilledUp) {
 		err = ozerr.Wrap(ozerr.DiskFull, err, "%s", dir)
 	}
+	if errors.Is(err, syscall.EROFS) {
+		err = ozerr.New(ozerr.PermissionDenied, "%s is read-only: mount it for writing, or start on another folder "+
+			"and run \"ozone s3 import --from %[1]s\"", dir)
+	}
 	if errors.Is(err, s3import.Incomplete) {
 		err = ozerr.New(s3import.Incomplete, "what the lines above name cannot be converted. To start without it, "+
 			"put these lines in %s; a line that ends with * stands for many", filepath.Join(dir, acceptFile))
