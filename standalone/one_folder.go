@@ -185,6 +185,10 @@ func (f *oneFolder) checkNotEmptyByMistake(ctx context.Context) error {
 		return nil
 	}
 
+	if f.hasFile(".minio.sys") || f.hasFile(".mini-ozone") {
+		return ozerr.New(ozerr.InvalidArgument, "%s has data of MinIO. Start \"ozone server %[1]s\", or use another "+
+			"folder and run \"ozone s3 import --from %[1]s\"", f.c.DataDir())
+	}
 	// The folder may look empty only because its disk is not mounted.
 	if err := disks.CheckMounted(f.c.DataDir(), f.c.opts.Host.Fstab); err != nil {
 		return ozerr.New(ozerr.Unavailable, "%s has no data, and %v. Mount it, then start again. "+
@@ -250,7 +254,10 @@ func isFirstStartAfterRestore(metadataDir, datanodeDir string) bool {
 // refreshFileList records which of the files that decide about the start are in the folder.
 func (f *oneFolder) refreshFileList() (err error) {
 	f.files = map[string]bool{}
-	names := []string{disks.NewFile, disks.MultiDiskMarker, disks.SSEKey, disks.SSEKeyNeeded, "om", datanodeName(1)}
+	names := []string{
+		disks.NewFile, disks.MultiDiskMarker, disks.SSEKey, disks.SSEKeyNeeded, "om", datanodeName(1),
+		".minio.sys", ".mini-ozone",
+	}
 	for _, name := range names {
 		if f.files[name], err = presence.Exists(filepath.Join(f.c.DataDir(), name)); err != nil {
 			return err

@@ -3,6 +3,8 @@ package local
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -42,6 +44,25 @@ func TestShellHint(t *testing.T) {
 	}
 	if got := shellHint("localhost:1", command); got != "ozone sh bucket path bucket1 --om localhost:1" {
 		t.Error(got)
+	}
+}
+
+func TestFolderOfMinIOIsRefused(t *testing.T) {
+	for _, name := range []string{".minio.sys", ".mini-ozone"} {
+		dir := t.TempDir()
+		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		c, err := standalone.Start(t.Context(), standalone.Options{DataDir: dir})
+		if err == nil {
+			err = c.Close()
+		}
+		if want := "has data of MinIO"; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("beside %s: got %v, want %q", name, err, want)
+		}
+		if entries, _ := os.ReadDir(dir); len(entries) != 1 {
+			t.Errorf("the folder has %v, want only %s", entries, name)
+		}
 	}
 }
 
