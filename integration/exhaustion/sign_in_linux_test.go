@@ -32,6 +32,7 @@ func (s *server) assumeRoleWithWebIdentity() call {
 // redeemSignIn returns a request that the gateway passes on to the provider, which accepts the code once.
 func (s *server) redeemSignIn() call {
 	p, name := s.provider()
+	p.KeepsCodes = true // the gateway may drop the first of these long requests after it has spent the code
 	console := s.Endpoint + "/_console/"
 	verifier := strings.Repeat("&", 32_000)
 	code := fmt.Sprintf(`{"Provider":%q,"Code":%q,"Verifier":%q,"Redirect":%q}`,

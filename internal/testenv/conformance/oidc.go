@@ -27,6 +27,8 @@ type Provider struct {
 	Person map[string]any
 	// Secret is the client secret; "" for a public client.
 	Secret string
+	// KeepsCodes lets a code be redeemed many times.
+	KeepsCodes bool
 
 	t     testing.TB
 	key   func() *rsa.PrivateKey // generated at the first use, which many tests never reach
@@ -73,9 +75,7 @@ func (p *Provider) Allow(address string) { p.client = address }
 
 func (p *Provider) send(w http.ResponseWriter, doc any) {
 	w.Header().Set("Content-Type", "application/json")
-	if err := json.NewEncoder(w).Encode(doc); err != nil {
-		p.t.Error(err)
-	}
+	_ = json.NewEncoder(w).Encode(doc) // the gateway hangs up if its own client has gone
 }
 
 // Token returns a token that is valid except for what changes says. kid names its key.
@@ -147,7 +147,9 @@ func (p *Provider) redeem(w http.ResponseWriter, r *http.Request) {
 	}
 	p.mu.Lock()
 	begun := p.begun[r.FormValue("code")]
-	delete(p.begun, r.FormValue("code"))
+	if !p.KeepsCodes {
+		delete(p.begun, r.FormValue("code"))
+	}
 	p.mu.Unlock()
 	if begun == nil || begun.Get("code_challenge") != challenge(r.FormValue("code_verifier")) || r.FormValue("redirect_uri") != begun.Get("redirect_uri") {
 		w.WriteHeader(http.StatusBadRequest)
