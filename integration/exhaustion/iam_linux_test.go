@@ -2,12 +2,14 @@ package exhaustion
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -218,14 +220,21 @@ func TestIAMIsServedWhileStrangersHoldTheirConnections(t *testing.T) {
 	s.prepare("CreateUser")
 	const head = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-www-form-urlencoded\r\n" +
 		"Content-Length: 100000\r\nExpect: 100-continue\r\n\r\n"
-	for status := ""; !strings.Contains(status, "503"); {
+	const moreThanFit = 1700 // the budget has places for 1,536
+	var oldest net.Conn
+	for range moreThanFit {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(s.Endpoint, "http://"))
 		s.check(err)
 		defer conn.Close()
 		_, err = io.WriteString(conn, head)
 		s.check(err)
-		status, err = bufio.NewReader(conn).ReadString('\n')
+		_, err = bufio.NewReader(conn).ReadString('\n')
 		s.check(err)
+		oldest = cmp.Or(oldest, conn)
+	}
+	s.check(oldest.SetReadDeadline(time.Now().Add(5 * time.Second)))
+	if _, err := io.ReadAll(oldest); os.IsTimeout(err) {
+		t.Fatal("the oldest connection is still open, so the strangers have not taken all places")
 	}
 	s.must(s.iam("DeleteUser", "AssumeRolePolicyDocument", "", "PolicyDocument", ""))
 }
