@@ -109,11 +109,12 @@ var setupEntries = [...]Entry{{
 	Meaning: "This store lacks what MinIO has written since then, so do not remove MinIO's files. Keys and rights " +
 		"that you have revoked there still work here.",
 	Advice: "Stop MinIO. To convert again, and lose all that was written here, stop this server, delete the " +
-		"subfolder .mini-ozone, and start again. To keep both, set the administrator's keys in AWS_ACCESS_KEY_ID " +
-		`and AWS_SECRET_ACCESS_KEY, and run "ozone s3 import --from FOLDER --endpoint URL --dry-run". With ` +
-		"--overwrite in place of --dry-run, MinIO's side is copied, including what you have deleted here. Read the " +
-		"lines with extra, and remove the keys and policies that you have revoked in MinIO. Only then delete the " +
-		"file .mini-ozone/minio.json, which ends this warning.",
+		"subfolder .mini-ozone, and start again. To keep this store, set the administrator's keys in " +
+		`AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and run "ozone s3 import --from FOLDER --endpoint URL ` +
+		`--dry-run". First repeat here what you have revoked or made private in MinIO: see the lines with extra and ` +
+		"different. Only then run the import without --dry-run. It adds all that is missing, including objects, " +
+		"users and keys that you have deleted here. Finally delete the file .mini-ozone/minio.json, which ends this " +
+		"warning.",
 }, {
 	Kind:     UnpatchedBuild,
 	Severity: Warning,
