@@ -84,8 +84,8 @@ func importFolder(ctx context.Context, o s3import.Options, p *s3import.Progress)
 	}
 	err = s3import.RunFromFolder(ctx, folder, o, p)
 	if o.DryRun && errors.Is(err, ozerr.Unavailable) { // before changing the image, nobody has a store yet
-		return ozerr.New(ozerr.Unavailable, "the folder has nothing that would be refused, apart from any notes "+
-			"above. Only a comparison with a store was impossible: %v", err)
+		return ozerr.New(ozerr.Unavailable, "the survey of the folder has passed. To check its users and policies "+
+			"too, the dry run needs a store: %v", err)
 	}
 	return err
 }
