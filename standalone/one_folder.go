@@ -186,8 +186,8 @@ func (f *oneFolder) checkNotEmptyByMistake(ctx context.Context) error {
 	}
 
 	if f.hasFile(".minio.sys") || f.hasFile(".mini-ozone") {
-		return ozerr.New(ozerr.InvalidArgument, "%s has data of MinIO. Start \"ozone server %[1]s\", or use another "+
-			"folder and run \"ozone s3 import --from %[1]s\"", f.c.DataDir())
+		return ozerr.New(ozerr.InvalidArgument, "%s has data of MinIO, or a store that was converted from them. "+
+			"Start \"ozone server %[1]s\", or use another folder", f.c.DataDir())
 	}
 	// The folder may look empty only because its disk is not mounted.
 	if err := disks.CheckMounted(f.c.DataDir(), f.c.opts.Host.Fstab); err != nil {

@@ -96,7 +96,7 @@ func storeFolder(ctx context.Context, o standalone.Options, env *environment, pr
 	}
 	if errors.Is(err, syscall.EROFS) {
 		err = ozerr.New(ozerr.PermissionDenied, "%s is read-only: mount it for writing, or start on another folder "+
-			"and run \"ozone s3 import --from %[1]s\"", dir)
+			"and run \"ozone s3 import --from %[1]s --endpoint URL\"", dir)
 	}
 	if errors.Is(err, s3import.Incomplete) {
 		err = ozerr.New(s3import.Incomplete, "what the lines above name cannot be converted. To start without it, "+
@@ -247,7 +247,7 @@ func checkSpace(c *conf.Config, dir string, inventory miniodisk.Inventory) error
 		return nil
 	}
 	return ozerr.New(ozerr.DiskFull, "%s lacks %s for a copy of MinIO's objects: free that much, or start on "+
-		"another disk and run \"ozone s3 import --from %[1]s\"", dir, humanize.IBytes(needed-available))
+		"another disk and run \"ozone s3 import --from %[1]s --endpoint URL\"", dir, humanize.IBytes(needed-available))
 }
 
 // startPrivately starts a store that no client finds, and that neither expires, logs nor backs up what it is given.
