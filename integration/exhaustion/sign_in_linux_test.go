@@ -29,7 +29,7 @@ func (s *server) assumeRoleWithWebIdentity() call {
 	return c.anonymous().with("Content-Type", "application/x-www-form-urlencoded")
 }
 
-// redeemSignIn returns a request that the gateway passes on to the provider, which accepts the code once.
+// redeemSignIn returns a request that the gateway passes on to the provider.
 func (s *server) redeemSignIn() call {
 	p, name := s.provider()
 	p.KeepsCodes = true // the gateway may drop the first of these long requests after it has spent the code
