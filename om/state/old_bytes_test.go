@@ -9,11 +9,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // TestOldBytesSurviveAnyRequests sends random requests on two days. Then all that is young is dropped from the history,
-// and one undo must bring back every version of the first day, with its metadata.
+// and one undo, or the one that it advises, must bring back every version of the first day, with its metadata.
 func TestOldBytesSurviveAnyRequests(t *testing.T) {
 	testenv.WithoutRace(t)
 	for group := range uint64(testenv.Cases(40)) { // the checks of a machine become slow with many buckets
@@ -23,6 +24,13 @@ func TestOldBytesSurviveAnyRequests(t *testing.T) {
 				attackAndUndo(t, m, 15*group+i)
 			}
 		})
+	}
+}
+
+func TestOldBytesSurviveABackdatedCopyBelowErasedMarkers(t *testing.T) {
+	m := undoMachine(t)
+	for seed := uint64(570); seed <= 584; seed++ { // the last one depends on the clock that the others leave
+		attackAndUndo(t, m, seed)
 	}
 }
 
@@ -55,8 +63,17 @@ func attackAndUndo(t *testing.T, m *machine, seed uint64) {
 	if s.IntN(2) == 0 {
 		r.By = "mallory"
 	}
-	complete := !m.plan(r).Incomplete
+	plan := m.plan(r)
+	complete := !plan.Incomplete
 	m.undo(r)
+	// A plain undo neither hides the visible object nor shows a deleted one. If a backdated copy makes it choose, the
+	// command fails, and advises --exact.
+	isBlocked := func(w *ompb.UndoWarning) bool { return w.Kind == string(undowarning.BlockedByLaterDeletion) }
+	if !r.Exact && slices.ContainsFunc(plan.Warnings, isBlocked) {
+		s.log = append(s.log, "a blocked undo")
+		r.Exact = true
+		m.undo(r)
+	}
 	now := s.versions()
 	for _, v := range old {
 		last := len(v.Blocks) - 1
