@@ -291,6 +291,24 @@ func TestWritesOfMinIOAreNoticed(t *testing.T) {
 	})
 }
 
+// After "rm -rf DIR/*", which spares the hidden folders, the store is the only copy.
+func TestAdviceAfterAPartialRemovalKeepsTheStore(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	v.must(v.start())
+	v.must(os.RemoveAll(v.dir + "/files"))
+	advice.Status{Problems: func() (all []*ompb.Problem, _ error) {
+		status, err := v.store.Client().Status(t.Context())
+		for _, p := range status.Problems {
+			all = append(all, &ompb.Problem{Kind: p.Kind, Action: p.Action})
+		}
+		return all, err
+	}}.Follow(t, advice.Quotes{"minio-has-written": "keep .mini-ozone. Removing the rest with .minio.sys"}, func() {
+		v.must(os.RemoveAll(v.dir + "/.minio.sys"))
+	})
+	v.must(v.start())
+	v.wantAnswersOfMinIO()
+}
+
 func TestPlainFilesInAMinIOVolumeAreKept(t *testing.T) {
 	v := newVolume(t, miniovolume.Newer)
 	v.must(os.WriteFile(v.dir+"/empty/.env", nil, 0o600))
