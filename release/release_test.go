@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
@@ -55,5 +56,21 @@ func TestUnits(t *testing.T) {
 		t.Error(err)
 	} else if warnings := c.Warnings(); len(warnings) > 0 {
 		t.Errorf("got the warnings %q, want none", warnings)
+	}
+}
+
+// A server is not ready while it converts MinIO's folder, and Swarm stops a container that counts as unhealthy.
+func TestHealthCheckOutlastsAConversion(t *testing.T) {
+	dockerfile, err := os.ReadFile("../compose/Dockerfile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	match := regexp.MustCompile(`HEALTHCHECK .*--start-period=(\S+)`).FindSubmatch(dockerfile)
+	if match == nil {
+		t.Fatal("the image's health check has no start period")
+	}
+	const week = 7 * 24 * time.Hour // 20 TB at 35 MB/s
+	if period, _ := time.ParseDuration(string(match[1])); period < week {
+		t.Errorf("the start period is %s, want at least %s", match[1], week)
 	}
 }
