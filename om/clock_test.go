@@ -293,3 +293,33 @@ func TestOnlyOpenModeTrustsTheClock(t *testing.T) {
 		})
 	}
 }
+
+// A machine without a clock battery boots in 1970, and logs a change. The log has seen the true date before, so the
+// corrected date is no jump of decades that expiry would have to catch up with.
+func TestBootIn1970DoesNotStopExpiry(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		cfg, _ := testConfig(t, t.TempDir())
+		wall := &wallClock{}
+		cfg.WallClock = wall.now
+		cfg.Secure = true
+		cfg.TaskInterval = time.Second
+		s := openServer(t, cfg)
+		ref := lockedBucket(t, s)
+		v := putLocked(t, s, ref, "k", time.Now().Add(time.Minute))
+		closeServer(t, s)
+
+		behind := time.Since(time.Unix(30, 0))
+		wall.advance(-behind)
+		s = openServer(t, cfg)
+		putLocked(t, s, ref, "during", time.Time{})
+		closeServer(t, s)
+
+		wall.advance(behind)
+		s = openServer(t, cfg)
+		defer closeServer(t, s)
+		time.Sleep(2 * time.Minute) // simulated
+		if err := deleteVersion(t, s, ref, v); err != nil {
+			t.Errorf("a lock that has ended refuses the deletion: %v", err)
+		}
+	})
+}
