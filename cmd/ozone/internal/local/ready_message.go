@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"time"
 
@@ -54,7 +55,7 @@ Try in another terminal:
   export AWS_ACCESS_KEY_ID=thisisakey AWS_SECRET_ACCESS_KEY=any AWS_DEFAULT_REGION=us-east-1
   aws --endpoint-url %s s3 mb s3://bucket1
   %s
-`, endpoint, shellHint(om, "ozone sh bucket path bucket1"))
+`, endpoint, shellHint(om, program()+" sh bucket path bucket1"))
 }
 
 // printSecure prints how to create a user, which every request needs.
@@ -66,7 +67,15 @@ SECURE MODE: requests must be signed by a user. Create one in another terminal:
   eval "$(%s)"
   export AWS_DEFAULT_REGION=us-east-1
   aws --endpoint-url %s s3 mb s3://bucket1
-`, keyFile, shellHint(om, "ozone s3 getsecret -u alice -e"), endpoint)
+`, keyFile, shellHint(om, program()+" s3 getsecret -u alice -e"), endpoint)
+}
+
+// program returns the name under which another terminal finds this program. "make run" does not put it into PATH.
+func program() string {
+	if os.Args[0] == "bin/ozone" {
+		return os.Args[0]
+	}
+	return "ozone"
 }
 
 // shellHint adds --om to command unless om uses the default port.
