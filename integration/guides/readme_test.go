@@ -1,6 +1,7 @@
 package guides
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
@@ -9,90 +10,186 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
-// TestReadme pastes the commands of the README into one shell, in a fresh copy of the source code in which nothing has
-// been built, and compares the output that the README shows. Only the ports and the image with Go are not those of a
-// reader. The mount is left out if goofys is not in PATH.
+// TestReadme follows the README and the first tutorial after "make run", and the README again after "make up".
 func TestReadme(t *testing.T) {
+	n := newNewcomer(t)
+	stop := n.makeRun()
+	n.follow("README.md")
+	n.follow("docs/tutorials/quickstart.md", "make run", "cat ~/run.log")
+	n.checkLocalPagesAndLog("cat ~/run.log")
+	n.shell("test -d ~/.ozone/local")
+	n.wantRefusal("make up", `Ctrl-C ends "make run"`)
+	stop()
+
+	if out := n.shell("make up"); !strings.Contains(out, n.endpoint()) {
+		t.Errorf("make up does not name %s:\n%s", n.endpoint(), out)
+	}
+	n.follow("README.md")
+	n.checkLocalPagesAndLog("cd compose/ozones3 && docker-compose logs s3g")
+	n.wantRefusal("make run", `"make down"`)
+	n.shell("make down")
+
+	n.makeRun()
+	s3raw.New(n.endpoint()).MustGet(t, "/photos/hello.txt", []byte("Hello, world\n"))
+}
+
+// TestReadmeWithOnlyDocker lets Compose compile the programs. Only the image with Go is not that of a reader.
+func TestReadmeWithOnlyDocker(t *testing.T) {
+	const start = "cd compose/ozones3 && docker-compose up -d"
+	const prefix = "docker-compose exec om ozone"
+	t.Cleanup(func() { // the stage that has compiled
+		_ = exec.Command("docker", "image", "prune", "--force", "--filter", "label="+goImageLabel).Run()
+	})
+	n := newNewcomer(t)
+	n.env = append(n.env, "GO_IMAGE="+goImage(t))
+	n.shell(fmt.Sprintf("grep -Fx %q README.md; grep -F %q README.md", start, prefix))
+	n.shell(start)
+	n.follow("README.md", "bin/ozone", "cd compose/ozones3 && </dev/null "+strings.Replace(prefix, "exec", "exec -T", 1))
+
+	// The open store must be published only on loopback.
+	n.shell(`cd compose/ozones3
+		[[ $(docker-compose port s3g $MINI_OZONE_S3_PORT) = 127.0.0.1:* ]]
+		[[ $(docker-compose port om 9862) = 127.0.0.1:* ]]
+		docker-compose stop`)
+	n.shell(start)
+	s3raw.New(n.endpoint()).MustGet(t, "/bucket1/hello.txt", []byte("Hello, world\n"))
+}
+
+// A newcomer has an empty home folder, and a copy of the source code in which nothing has been built. Only the ports
+// and Docker's names are not the default ones.
+type newcomer struct {
+	t           *testing.T
+	clone, home string
+	s3Port      int
+	env         []string
+}
+
+func newNewcomer(t *testing.T) *newcomer {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Need(t, "docker", "docker-compose", "aws")
 	harness.ChangesInterfaces(t)
-	clone, home, name := t.TempDir(), t.TempDir(), "readme-"+strings.ToLower(rand.Text()[:8])
-	env := append(os.Environ(), "HOME="+home, "COMPOSE_PROJECT_NAME="+name, "MINI_OZONE_TAG="+name, "GO_IMAGE="+goImage(t))
+	ports := harness.Ports(t, 2)
+	name := "readme-" + strings.ToLower(rand.Text()[:8])
+	n := &newcomer{t: t, clone: t.TempDir(), home: t.TempDir(), s3Port: ports[0]}
+	n.env = append(os.Environ(), "HOME="+n.home, "COMPOSE_PROJECT_NAME="+name, "MINI_OZONE_TAG="+name,
+		"MAKEFLAGS=", "MAKELEVEL=", // make may have started this test
+		fmt.Sprintf("RUN=--s3g-port %d --om-port %d", ports[0], ports[1]),
+		fmt.Sprint("MINI_OZONE_S3_PORT=", ports[0]), "MINI_OZONE_S3_PAGES_PORT=0",
+		fmt.Sprint("MINI_OZONE_OM_PORT=", ports[1]), "MINI_OZONE_OM_PAGES_PORT=0")
 	for _, variable := range []string{"GOCACHE", "GOMODCACHE"} { // their defaults depend on HOME
 		value, err := harness.GoCommand(t.Context(), "env", variable)
 		check(t, err)
-		env = append(env, variable+"="+strings.TrimSpace(value))
+		n.env = append(n.env, variable+"="+strings.TrimSpace(value))
 	}
-	shell := func(dir, script string) string {
-		t.Helper()
-		cmd := exec.Command("bash", "-euxo", "pipefail")
-		cmd.Stdin = strings.NewReader(script) // as in a terminal, a command can swallow the following lines
-		cmd.Dir, cmd.Env = dir, env
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-		return string(out)
-	}
-	shell("../..", "git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -x -C "+clone)
-	project := filepath.Join(clone, "compose", "ozones3")
-	file, err := os.ReadFile(filepath.Join(project, "docker-compose.yaml"))
+	source, err := filepath.Abs("../..")
 	check(t, err)
-	check(t, os.WriteFile(filepath.Join(project, "docker-compose.yaml"), harness.WithFreePorts(file), 0o600))
+	n.shell("(cd " + source + " && git ls-files -z --cached --others --exclude-standard | tar -c --null -T -) | tar -x")
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(shell(project, "docker-compose logs --tail 20"))
+			t.Log(n.shell("cat ~/run.log || true; cd compose/ozones3 && docker-compose logs --tail 20"))
 		}
-		shell(project, "fusermount3 -uz ~/bucket1 || true; docker-compose down --volumes --rmi all --timeout 5")
-		shell(project, "docker image prune --force --filter label="+goImageLabel) // the stage that has compiled
+		n.shell("fusermount3 -uz ~/bucket1 || true")
+		n.shell("cd compose/ozones3 && docker-compose down --volumes --rmi all --timeout 5")
 	})
+	return n
+}
 
-	start, rest, _ := strings.Cut(codeBlocks(t, "../../README.md", "sh"), "\n")
-	_, err = exec.LookPath("goofys")
-	mounts := err == nil
-	if !mounts {
-		t.Log("goofys is not in PATH, so the bucket is not mounted")
-		rest = regexp.MustCompile(`.*~/bucket1.*\n`).ReplaceAllString(rest, "")
-	}
-	out := shell(clone, strings.Join([]string{
-		"trap 'kill $(jobs -p) 2>/dev/null || true' EXIT",
-		start,
-		"address=$(docker-compose port s3g 9878)",
-		"[[ $address = 127.0.0.1:* ]] # the open store must be published only on loopback",
-		strings.NewReplacer("localhost:9878", "$address", ":9000", fmt.Sprint(":", harness.Ports(t, 1)[0])).Replace(rest),
-	}, "\n"))
+func (n *newcomer) endpoint() string { return fmt.Sprint("http://localhost:", n.s3Port) }
 
-	page, err := os.ReadFile("../../README.md")
-	check(t, err)
-	shown := regexp.MustCompile("(?s)```text\n(.+?)```").FindAllStringSubmatch(string(page), -1)
-	if len(shown) < 2 {
-		t.Errorf("the README shows %v outputs, want at least 2: of the cluster and of one server", len(shown))
+func (n *newcomer) command(script string) *exec.Cmd {
+	cmd := exec.Command("bash", "-euo", "pipefail")
+	cmd.Stdin = strings.NewReader(script) // as in a terminal, a command can swallow the following lines
+	cmd.Dir = n.clone
+	cmd.Env = n.env
+	return cmd
+}
+
+func (n *newcomer) shell(script string) string {
+	n.t.Helper()
+	out, err := n.command(script).CombinedOutput()
+	if err != nil {
+		n.t.Fatalf("%s\n%v\n%s", script, err, out)
 	}
-	for _, block := range shown {
-		if !strings.Contains(out, block[1]) {
-			t.Errorf("the README shows %q, but the output is:\n%s", block[1], out)
+	return string(out)
+}
+
+// makeRun types "make run" in another terminal, whose output goes to ~/run.log. stop presses Ctrl-C there.
+func (n *newcomer) makeRun() (stop func()) {
+	n.shell(": > ~/run.log")
+	cmd := n.command("exec make run > ~/run.log 2>&1")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	check(n.t, cmd.Start())
+	stop = sync.OnceFunc(func() {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) // make may have ended
+		_ = cmd.Wait()                                     // make reports the signal as a failure
+	})
+	n.t.Cleanup(stop)
+	testenv.EventuallyWithin(n.t, 15*time.Minute, "make run is ready", func() (any, bool) {
+		log, err := os.ReadFile(filepath.Join(n.home, "run.log"))
+		check(n.t, err)
+		if strings.Contains(string(log), "make: ***") {
+			n.t.Fatal("make run has failed")
 		}
+		return string(log), strings.Contains(string(log), "bin/ozone sh bucket path")
+	})
+	return stop
+}
+
+// follow pastes the commands of a page into a shell, with these pairs of old and new text, and looks for the output
+// that the page shows. The mount is left out if goofys is not in PATH.
+func (n *newcomer) follow(page string, replacements ...string) {
+	text, err := os.ReadFile(filepath.Join(n.clone, page))
+	check(n.t, err)
+	if _, err := exec.LookPath("goofys"); err != nil {
+		n.t.Log("goofys is not in PATH, so no bucket is mounted")
+		text, _, _ = bytes.Cut(text, []byte("With [goofys]"))
 	}
-	shell(clone, start) // the stopped cluster must have kept its data
-	onHost := shell(project, clone+"/bin/ozone sh bucket path bucket1 --om $(docker-compose port om 9862)")
-	if !strings.Contains(onHost, "--om 127.0.0.1:") {
-		t.Errorf("the command line of the host must reach om on loopback: got %q, want it to contain %q",
-			onHost, "--om 127.0.0.1:")
+	r := &tutorialReader{t: n.t}
+	r.followText(string(text))
+	if len(r.shown) == 0 {
+		n.t.Fatalf("%s shows no output", page)
 	}
-	if !strings.Contains(onHost, "o3fs://bucket1.s3thisisakey") {
-		t.Errorf("bucket path on the host: got %q, want it to contain %q", onHost, "o3fs://bucket1.s3thisisakey")
+	replacements = append(replacements,
+		"http://localhost:9878", n.endpoint(), "bin/ozone", "bin/ozone --om 127.0.0.1:$MINI_OZONE_OM_PORT")
+	r.findShown([]byte(n.shell(strings.NewReplacer(replacements...).Replace(r.script.String()))))
+}
+
+// checkLocalPagesAndLog checks that only a local page may upload, and that showLog prints a failed request.
+func (n *newcomer) checkLocalPagesAndLog(showLog string) {
+	s3 := s3raw.New(n.endpoint())
+	for origin, status := range map[string]int{"http://localhost:5173": 200, "http://example.com": 403} {
+		preflight := s3.Do(n.t.Context(), "OPTIONS", "/bucket1/page", nil,
+			"Origin", origin, "Access-Control-Request-Method", "PUT")
+		check(n.t, preflight.Expect(status))
 	}
-	uploaded, err := os.ReadFile(filepath.Join(project, "docker-config"))
-	check(t, err)
-	if mounts && !strings.Contains(out, string(uploaded)) {
-		t.Errorf("the mounted bucket does not have the uploaded file:\n%s", out)
+	check(n.t, s3.Do(n.t.Context(), "PUT", "/misspelt/key", nil).Expect(404))
+	testenv.Eventually(n.t, "the log shows the failure", func() bool {
+		return strings.Contains(n.shell(showLog), "/misspelt/key")
+	})
+}
+
+// wantRefusal checks that a start fails with one line of advice, apart from the line that make adds.
+func (n *newcomer) wantRefusal(start, advice string) {
+	var stderr strings.Builder
+	cmd := n.command(start)
+	cmd.Stderr = &stderr
+	if err := cmd.Run(); err == nil {
+		n.t.Fatalf("%s succeeded, although the ports are taken", start)
+	}
+	oneLine := regexp.MustCompile(`in use.*` + regexp.QuoteMeta(advice) + `.*\nmake: .*\n$`)
+	if !oneLine.MatchString(stderr.String()) {
+		n.t.Errorf("%s: got %q, want it to end with a line that has %s", start, stderr.String(), advice)
 	}
 }
 

@@ -18,13 +18,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
-func TestQuickStartTutorial(t *testing.T) {
-	t.Parallel()
-	r := newTutorialReader(t)
-	r.follow("tutorials/quickstart.md")
-	r.run("ozone server", "in_background ozone ozone server", "ozone undo", "echo 1 | ozone undo")
-}
-
 // TestProductionTutorial sets up a server, which then suffers an attack, gets a new disk, and is restored elsewhere.
 func TestProductionTutorial(t *testing.T) {
 	testenv.Slow(t)
@@ -186,10 +179,15 @@ func (r *tutorialReader) run(replacements ...string) {
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	check(t, err)
+	r.findShown(out)
+}
+
+// findShown looks for the lines that the pages show in the output of their commands, in order.
+func (r *tutorialReader) findShown(out []byte) {
 	for _, line := range r.shown {
 		found := outputPattern(line).FindIndex(out)
 		if found == nil {
-			t.Fatalf("the output lacks %q", line)
+			r.t.Fatalf("the output lacks %q:\n%s", line, out)
 		}
 		out = out[found[1]:]
 	}

@@ -25,13 +25,13 @@ import (
 
 const rootLong = `ozone is the command line of Mini Ozone, an object store that speaks S3.
 
-Start a store in this terminal:
+Start a store in this terminal. In the folder of the source code, "make run" does this for you:
 
-  ozone server ~/ozone-data           a store with sign-in; it prints its address and its keys
-  ozone local run                     a store for tests, which accepts any access key
+  ozone local run                     S3 at localhost:9878, with any access key
 
-Use the store from another terminal with any S3 client. For "ozone local run":
+Use the store from another terminal with any S3 client:
 
+  export AWS_ACCESS_KEY_ID=thisisakey AWS_SECRET_ACCESS_KEY=any AWS_DEFAULT_REGION=us-east-1
   aws --endpoint-url http://localhost:9878 s3 mb s3://photos
   aws --endpoint-url http://localhost:9878 s3 cp cat.jpg s3://photos/
 
@@ -40,6 +40,8 @@ Look after it:
   ozone admin status                  show what needs attention
   ozone undo photos                   bring back deleted or overwritten objects
   ozone sh bucket path s3://photos    show the volume of an S3 bucket
+
+For a store that requires sign-in, on one or more disks, see "ozone server --help".
 
 Every command connects to the metadata server at the configured address (ozone.om.address), or
 else to the store that runs on this machine, or else to localhost:9862. The exit code is 0 for
