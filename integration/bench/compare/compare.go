@@ -5,7 +5,7 @@
 //	bench compare [-get] [-large] [-parts] [-delete] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone minio weed
 //	bench compare -idle 5m [-large -time 1m] [-folders 4] bin/ozone minio
 //	bench compare -cluster old/bin bin
-//	bench compare -compose path/to/minio bin bin,OZONE_REPLICATION_FACTOR=1 bin/ozone
+//	bench compare -compose process:path/to/minio run:bin path/to/minio bin
 //	bench compare -four-servers [-delay 1ms] [-scheme http] path/to/minio bin/ozone [bin]
 //
 // In the first form each server is one process with one copy (see meter.StartStore), and the job
@@ -13,9 +13,17 @@
 // directory with the programs om, datanode and s3g, and may have settings behind it, as in
 // bin,mini.memory=256MB. An om, three datanodes and a gateway run as
 // processes, with three copies of all data, and do all the jobs of docs/reference/performance.md.
+//
+// -compose prints the README's table. Each argument is a column:
+//
+//	process:PROGRAM     "PROGRAM server" as a plain process
+//	run:DIR             DIR/ozone, as "make run" starts it
+//	PROGRAM             "PROGRAM server" in one container
+//	DIR[,NAME=VALUE…]   compose/ozones3 with the programs in DIR, and these variables
 package compare
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -33,8 +41,9 @@ import (
 
 // job is a kind of load to measure.
 type job struct {
-	get, list, parts, delete, goofys bool
-	size, callers                    int
+	get, list, parts, delete bool
+	size, callers            int
+	task                     *task // replaces the other fields
 }
 
 // listed is the number of keys in a page of a listing.
@@ -42,8 +51,8 @@ const listed = 1000
 
 // String is like "PUT of 4 KiB, 32 at a time".
 func (j job) String() string {
-	if j.goofys {
-		return "cp -r " + copiedFolder + " through goofys"
+	if j.task != nil {
+		return j.task.title
 	}
 	if j.list {
 		return fmt.Sprintf("LIST of %d keys, %d at a time", listed, j.callers)
@@ -56,7 +65,8 @@ func (j job) String() string {
 	} else if j.delete {
 		method = "PUT and DELETE"
 	}
-	return fmt.Sprintf("%s of %s, %d at a time", method, humanize.IBytes(uint64(j.size)), j.callers)
+	size := strings.Replace(humanize.IBytes(uint64(j.size)), ".0", "", 1)
+	return fmt.Sprintf("%s of %s, %d at a time", method, size, j.callers)
 }
 
 // clusterJobs are described in docs/reference/performance.md.
@@ -69,8 +79,8 @@ var clusterJobs = []job{
 // Run runs the benchmark with the arguments of its subcommand.
 func Run(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("compare", flag.ExitOnError)
-	rounds := flags.Int("rounds", 7, "rounds; the medians count")
-	length := flags.Duration("time", 2*time.Second, "length of a measurement")
+	rounds := flags.Int("rounds", 0, "rounds; the medians count (default 7, with -compose 5)")
+	length := flags.Duration("time", 0, "length of a measurement (default 2s, with -compose 3s)")
 	get := flags.Bool("get", false, "read objects instead of writing them")
 	large := flags.Bool("large", false, "objects of 64 MiB by one caller")
 	parts := flags.Bool("parts", false, "like -large, as multipart uploads")
@@ -80,12 +90,17 @@ func Run(ctx context.Context, args []string) error {
 	callers := flags.Int("callers", 0, "requests at a time; 0: the usual number for the job")
 	folders := flags.Int("folders", 1, "folders of each server, as for several disks")
 	cluster := flags.Bool("cluster", false, "compare clusters of processes; the arguments are directories with programs")
-	compose := flags.Bool("compose", false, "compare compose/ozones3 and single containers, through published ports")
+	compose := flags.Bool("compose", false, "print the README's table: plain processes, containers and compose/ozones3")
 	fourServers := flags.Bool("four-servers", false, "compare clusters on four network namespaces; needs root")
 	delay := flags.Duration("delay", 0, "with -four-servers: delay between the servers, in each direction")
 	scheme := flags.String("scheme", "https", "with -four-servers from one line: http runs without certificates")
 	only := flags.String("job", "", "only the jobs whose titles contain this text, such as '64 MiB'")
 	_ = flags.Parse(args) // exits after an error
+	if *compose {
+		return runForDevelopment(ctx, flags.Args(), *only, cmp.Or(*rounds, 5), cmp.Or(*length, 3*time.Second))
+	}
+	*rounds = cmp.Or(*rounds, 7)
+	*length = cmp.Or(*length, 2*time.Second)
 	jobs := []job{{get: *get, parts: *parts, delete: *remove, size: meter.Small, callers: 32}}
 	start := func(ctx context.Context, binary string) (*store, error) { return startStore(ctx, binary, *folders) }
 	if *large || *parts {
@@ -99,16 +114,13 @@ func Run(ctx context.Context, args []string) error {
 	}
 	if *cluster {
 		jobs, start = clusterJobs, startCluster
-	} else if *compose {
-		jobs, start = composeJobs(), startInCompose
 	} else if *fourServers {
 		jobs = machineJobs()
 	}
-	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return !strings.Contains(j.String(), *only) })
-	if len(jobs) == 0 {
-		return fmt.Errorf("no job has %q in its title", *only)
+	jobs, err := selectJobs(jobs, *only)
+	if err != nil {
+		return err
 	}
-	var err error
 	if *fourServers {
 		err = runOnMachines(ctx, flags.Args(), *scheme, *delay, *rounds, *length, jobs)
 	} else if *idle > 0 {
@@ -119,12 +131,37 @@ func Run(ctx context.Context, args []string) error {
 	return err
 }
 
-func run(ctx context.Context, paths []string, start func(context.Context, string) (*store, error), rounds int, length time.Duration, jobs []job) error {
+// selectJobs returns the jobs whose titles contain a text.
+func selectJobs(jobs []job, text string) ([]job, error) {
+	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return !strings.Contains(j.String(), text) })
+	if len(jobs) == 0 {
+		return nil, fmt.Errorf("no job has %q in its title", text)
+	}
+	return jobs, nil
+}
+
+func run(ctx context.Context, paths []string, start func(context.Context, string) (*store, error), rounds int,
+	length time.Duration, jobs []job) error {
+	stores, results, err := measureInTurns(ctx, paths, start, rounds, length, jobs)
+	if err != nil {
+		return err
+	}
+	for i, j := range jobs {
+		if err := report(j, stores, results[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureInTurns starts the stores, measures and stops them. It returns the results by job, and then by store.
+func measureInTurns(ctx context.Context, paths []string, start func(context.Context, string) (*store, error),
+	rounds int, length time.Duration, jobs []job) ([]*store, [][]result, error) {
 	var stores []*store
 	for _, path := range paths {
 		s, err := start(ctx, path)
 		if err != nil {
-			return fmt.Errorf("%s: %w", path, err)
+			return nil, nil, fmt.Errorf("%s: %w", path, err)
 		}
 		defer s.stop()
 		stores = append(stores, s)
@@ -134,7 +171,7 @@ func run(ctx context.Context, paths []string, start func(context.Context, string
 		results[i] = make([]result, len(stores))
 		for _, s := range stores {
 			if err := s.prepare(ctx, j); err != nil {
-				return fmt.Errorf("%s: %w", s.path, err)
+				return nil, nil, fmt.Errorf("%s: %w", s.path, err)
 			}
 		}
 	}
@@ -142,17 +179,12 @@ func run(ctx context.Context, paths []string, start func(context.Context, string
 		for i, j := range jobs {
 			for k, s := range stores {
 				if err := s.measure(ctx, length, j, &results[i][k]); err != nil {
-					return fmt.Errorf("%s: %s: %w", s.path, j, err)
+					return nil, nil, fmt.Errorf("%s: %s: %w", s.path, j, err)
 				}
 			}
 		}
 	}
-	for i, j := range jobs {
-		if err := report(j, stores, results[i]); err != nil {
-			return err
-		}
-	}
-	return nil
+	return stores, results, nil
 }
 
 // result has the values of all rounds.

@@ -15,22 +15,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/harness"
 )
 
-// composeJobs returns the rows of the comparison in containers.
-func composeJobs() []job {
-	jobs := []job{
-		{size: meter.Small, callers: 1}, {get: true, size: meter.Small, callers: 1},
-		{size: meter.Small, callers: 32}, {get: true, size: meter.Small, callers: 32},
-		{list: true, size: meter.Small, callers: 4},
-		{size: 1 << 20, callers: 16},
-		{size: meter.Large, callers: 4}, {get: true, size: meter.Large, callers: 4},
-	}
-	if _, err := exec.LookPath("goofys"); err != nil {
-		fmt.Println("goofys is not in PATH, so its row is left out")
-		return jobs
-	}
-	return append(jobs, job{goofys: true, size: meter.Small, callers: 1})
-}
-
 // oneContainer is the compose file for a program with MinIO's command line, which is mounted into our image.
 const oneContainer = `services:
   server:
@@ -44,7 +28,7 @@ volumes:
   data:
 `
 
-// startInCompose starts a store behind a published port, and prints how long that took. argument is a static program,
+// startInCompose starts a store behind a published port. argument is a static program,
 // or a folder with the programs of compose/ozones3. Lines for .env may follow: DIR,NAME=VALUE,…
 func startInCompose(ctx context.Context, argument string) (_ *store, err error) {
 	path, variables := splitSettings(argument)
@@ -106,21 +90,30 @@ func startInCompose(ctx context.Context, argument string) (_ *store, err error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := s.load(1).Put(ctx, "first", []byte("upload")); err != nil {
+	if err := s.finishStart(ctx, began); err != nil {
 		return nil, err
 	}
-	fmt.Printf("%s: up -d and a first upload took %.1f s\n", argument, time.Since(began).Seconds())
+	s.inContainers = true
+	s.title = programTitle(argument) + " container"
+	if info.IsDir() {
+		s.title = "Compose cluster"
+		if argument != "bin" {
+			s.title += " `" + argument + "`"
+		}
+	}
 
 	containers, err := compose("ps", "-q")
 	if err != nil {
 		return nil, err
 	}
-	inspect := append([]string{"inspect", "--format", "{{.State.Pid}}"}, strings.Fields(containers)...)
-	pids, err := exec.CommandContext(ctx, "docker", inspect...).Output()
+	if err := checkCongestionControl(ctx, containers); err != nil {
+		return nil, err
+	}
+	pids, err := inspect(ctx, containers, "{{.State.Pid}}")
 	if err != nil {
 		return nil, err
 	}
-	for word := range strings.FieldsSeq(string(pids)) {
+	for _, word := range pids {
 		pid, err := strconv.Atoi(word)
 		if err != nil {
 			return nil, err
@@ -130,21 +123,31 @@ func startInCompose(ctx context.Context, argument string) (_ *store, err error) 
 	return s, nil
 }
 
-// copiedFolder is the part of the source code that the job with goofys copies.
-const copiedFolder = "om"
+// inspect returns the words that a template prints for the containers.
+func inspect(ctx context.Context, containers, template string) ([]string, error) {
+	args := append([]string{"inspect", "--format", template}, strings.Fields(containers)...)
+	out, err := exec.CommandContext(ctx, "docker", args...).Output()
+	if err != nil {
+		return nil, fmt.Errorf("docker inspect: %w", err)
+	}
+	return strings.Fields(string(out)), nil
+}
 
-// copyWithGoofys mounts the bucket, copies a folder to a new name in it, and unmounts the bucket.
-func (s *store) copyWithGoofys(ctx context.Context, n int64) error {
-	mountPoint, err := os.MkdirTemp("", "goofys")
+// checkCongestionControl refuses a container that sets another algorithm than the one that it inherits from the host.
+// That alone can change the rate of large downloads by half.
+func checkCongestionControl(ctx context.Context, containers string) error {
+	host, err := hostCongestionControl()
 	if err != nil {
 		return err
 	}
-	defer os.Remove(mountPoint)
-	err = harness.RunProgram(ctx, "env", "AWS_ACCESS_KEY_ID="+harness.RootUser,
-		"AWS_SECRET_ACCESS_KEY="+harness.RootPassword, "goofys", "--endpoint", s.endpoint, bucket, mountPoint)
+	sysctls, err := inspect(ctx, containers, "{{range $k, $v := .HostConfig.Sysctls}}{{$k}}={{$v}} {{end}}")
 	if err != nil {
 		return err
 	}
-	err = harness.RunProgram(ctx, "cp", "-r", copiedFolder, fmt.Sprint(mountPoint, "/copy", n+s.next[meter.Small]))
-	return errors.Join(err, harness.RunProgram(context.WithoutCancel(ctx), "fusermount3", "-u", mountPoint))
+	for _, sysctl := range sysctls {
+		if name, isSet := strings.CutPrefix(sysctl, "net.ipv4.tcp_congestion_control="); isSet && name != host {
+			return fmt.Errorf("a container has the congestion control %s, but all stores must have %s", name, host)
+		}
+	}
+	return nil
 }

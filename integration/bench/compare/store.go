@@ -28,6 +28,11 @@ type store struct {
 	next     map[int]int64 // by object size: the number of the next key
 
 	otherEndpoints []string // of a cluster in which every machine serves S3
+
+	// For the table of -compose:
+	title        string
+	inContainers bool
+	startTime    time.Duration // including the first upload
 }
 
 func startStore(ctx context.Context, binary string, folders int) (*store, error) {
@@ -89,7 +94,7 @@ func (s *store) load(callers int) *meter.Load {
 
 // prepare writes the keys that a job reads.
 func (s *store) prepare(ctx context.Context, j job) error {
-	if s.next[j.size] > 0 {
+	if j.task != nil || s.next[j.size] > 0 {
 		return nil
 	}
 	load, body := s.load(1), make([]byte, j.size)
@@ -105,6 +110,9 @@ func (s *store) prepare(ctx context.Context, j job) error {
 
 // measure does a job for a while and adds the result to r.
 func (s *store) measure(ctx context.Context, length time.Duration, j job, r *result) error {
+	if j.task != nil {
+		return j.task.measure(ctx, s, r)
+	}
 	load, body, keys := s.load(j.callers), make([]byte, j.size), keysOf(j.size)
 	defer load.HTTP.CloseIdleConnections()
 	do := func(ctx context.Context, n int64) error {
@@ -115,8 +123,6 @@ func (s *store) measure(ctx context.Context, length time.Duration, j job, r *res
 		return load.Put(ctx, s.key(j.size, n), body)
 	}
 	switch {
-	case j.goofys:
-		do = s.copyWithGoofys
 	case j.parts:
 		do = func(ctx context.Context, n int64) error {
 			return meter.PutInParts(ctx, s.sdk, bucket, s.key(j.size, n%keys), body)

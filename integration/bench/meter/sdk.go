@@ -46,7 +46,7 @@ func MakeBucket(ctx context.Context, endpoint, name string) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("make bucket %s: %w", name, err)
-		case <-time.After(200 * time.Millisecond):
+		case <-time.After(20 * time.Millisecond): // short, because this is part of the measured start
 		}
 	}
 	return client.SetBucketPolicy(ctx, name, `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": "*",
