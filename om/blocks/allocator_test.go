@@ -108,3 +108,20 @@ func TestEveryLeaseSurvivesALoss(t *testing.T) {
 		}
 	}
 }
+
+func TestLeasesFollowADatanodeThatMoves(t *testing.T) {
+	cfg := DefaultConfig()
+	log := agreeable()
+	view, nodes := healthyNodes("a")
+	a := newAllocator(&cfg, view, nodes, ids.New("block", 7, log), log)
+	for _, address := range []string{"a:9859", "elsewhere:9859"} {
+		nodes.Put(&ompb.NodeInfo{Node: &commonpb.Node{Id: "a", Host: "a", Address: address}})
+		got, err := a.lease(t.Context(), allocRequest{count: 1, replication: "ONE", wantedReplicas: 1, minReplicas: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if lease := got.Leases[0]; lease.Replicas[0].Address != address {
+			t.Errorf("got the lease %v, want it at %s", lease, address)
+		}
+	}
+}

@@ -52,7 +52,7 @@ func New(cfg Config, node *raftnode.Node, view *fleet.View, nodes *fleet.Registr
 func (m *Manager) Load(c *ompb.ContainerInfo) {
 	switch c.State {
 	case dnpb.ContainerState_OPEN:
-		m.alloc.add(c, m.nodes.Find(c.Nodes))
+		m.alloc.add(c)
 	case dnpb.ContainerState_CLOSING:
 		m.closer.add(c)
 	}
@@ -87,7 +87,7 @@ func (m *Manager) CloseContainer(ctx context.Context, id uint64) error {
 	isAlreadyClosing := errors.Is(err, ozerr.InvalidRequest)
 	if err != nil && !isAlreadyClosing {
 		// Put the container back among the open ones, so that a later call can try again.
-		m.alloc.add(container, m.nodes.Find(container.Nodes))
+		m.alloc.add(container)
 		return err
 	}
 	m.closer.add(container)

@@ -46,7 +46,7 @@ func TestContainersCloseByDiskSizeAndDeadBytes(t *testing.T) {
 				Id: 1, UsedBytes: c.live << 20, DeadBytes: c.dead << 20, FileBytes: size, DiskBytes: size, Blocks: c.blocks,
 			}}})
 		a, now := newAllocator(&cfg, view, nodes, nil, nil), time.Now()
-		a.add(&ompb.ContainerInfo{Id: 1, Replication: "ONE", Nodes: []string{"a"}, CreatedNs: now.UnixNano()}, nil)
+		a.add(&ompb.ContainerInfo{Id: 1, Replication: "ONE", Nodes: []string{"a"}, CreatedNs: now.UnixNano()})
 		if closes := len(a.containersToClose(now)) > 0; closes != c.closes {
 			t.Errorf("%s: closes is %v", name, closes)
 		}
