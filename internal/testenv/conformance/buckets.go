@@ -34,11 +34,11 @@ func bucketChapter(b *book) {
 	})
 	b.add("another's", func(c *Client) {
 		name := c.bucket()
-		c.other().fails(409, "BucketAlreadyExists", "PUT", "/"+name, "")
+		c.other().fails(409, c.tg.takenNameCode(), "PUT", "/"+name, "")
 	})
 	b.add("another's while it has objects", func(c *Client) {
 		path := c.object("kept")
-		c.other().fails(409, "BucketAlreadyExists", "PUT", strings.TrimSuffix(path, "/key"), "")
+		c.other().fails(409, c.tg.takenNameCode(), "PUT", strings.TrimSuffix(path, "/key"), "")
 		c.same("object", c.ok("GET", path, "").Body, "kept")
 	})
 	b.add("after it was deleted", func(c *Client) {
@@ -261,4 +261,13 @@ func bucketListing(b *book) {
 		b.add("refuses "+bad, func(c *Client) { c.fails(400, "InvalidArgument", "GET", "/?"+bad, "") })
 	}
 	b.add("POST is not allowed", func(c *Client) { c.fails(405, "MethodNotAllowed", "POST", "/", "") })
+}
+
+// takenNameCode returns the error for creating a bucket that another access key has made. In open mode, every key is
+// answered like MinIO's administrator.
+func (tg Target) takenNameCode() string {
+	if tg.Secure || tg.RecreateConflict {
+		return "BucketAlreadyExists"
+	}
+	return "BucketAlreadyOwnedByYou"
 }

@@ -64,7 +64,7 @@ var bucketCases = []testCase{
 		} else {
 			c.ok("PUT", "/"+b, "")
 		}
-		c.other().fails(409, "BucketAlreadyExists", "PUT", "/"+b, "")
+		c.other().fails(409, c.tg.takenNameCode(), "PUT", "/"+b, "")
 	}},
 	{"bucketcreate/3 names", func(t *testing.T, c *Client) {
 		for _, name := range []string{"invalid_bucket_1", "UPPER", "ab", "-abc", "abc-", "a..b", "a.-b", "192.168.5.4", strings.Repeat("a", 64)} {
