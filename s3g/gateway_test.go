@@ -306,6 +306,7 @@ func TestFailedRequestsAreLogged(t *testing.T) {
 	url := serveStore(t, s3g.DefaultConfig(), newStore(t), zerolog.New(&log).Level(zerolog.InfoLevel))
 	ask(t, "PUT", url+"/bucket", "")
 	ask(t, "GET", url+"/bucket", "", "Authorization", "AWS4-HMAC-SHA256 Signature:PLANTED,a=b,c=d")
+	ask(t, "HEAD", url+"/bucket/new", "")
 	const flood = 500
 	for range flood {
 		ask(t, "GET", url+"/bucket/k?AWSAccessKeyId=me&Signature=PLANTED&Expires=4102444800", "")
@@ -314,7 +315,7 @@ func TestFailedRequestsAreLogged(t *testing.T) {
 	if lines := strings.Count(out, `"code":"NoSuchKey"`); lines < 99 || lines > flood-100 {
 		t.Errorf("got %d lines about %d failures, want 100 in ten seconds", lines, flood)
 	}
-	for _, unwanted := range []string{"CreateBucket", "PLANTED"} {
+	for _, unwanted := range []string{"CreateBucket", "HeadObject", "PLANTED"} {
 		if strings.Contains(out, unwanted) {
 			t.Errorf("the log must not contain %q: %.1000s", unwanted, out)
 		}

@@ -27,7 +27,7 @@ func TestLiveRequests(t *testing.T) {
 	b.sees("Live")
 	s3.MustPut(t, "/photos", nil)
 	s3.MustPut(t, "/photos/"+url.PathEscape(markupName), nil)
-	s3.Do(t.Context(), "HEAD", "/photos/absent", nil)
+	s3.Do(t.Context(), "GET", "/photos/absent", nil)
 	b.sees("photos/" + markupName)
 	b.sees("NoSuchKey The specified key does not exist.")
 	b.misses("KEY_NOT_FOUND")
@@ -42,16 +42,16 @@ func TestLiveRequests(t *testing.T) {
 	b.sees("videos")
 	b.misses("photos")
 
-	// Other requests do not push out a failure.
+	// Lookups of missing names do not push out a failure.
 	b.fill("Bucket", "photos")
 	for range 250 {
-		s3.Do(t.Context(), "HEAD", "/photos", nil)
+		s3.Do(t.Context(), "HEAD", "/photos/new", nil)
 	}
 	b.sees("254 requests received")
 	b.follows("document.querySelectorAll('tbody tr').length === 200")
 	b.click("Only errors")
 	b.sees("photos/absent")
-	b.misses("HeadBucket")
+	b.misses("HeadObject")
 	b.sees("Left out: 1 request")
 	b.click("Include the console")
 	s3.Do(t.Context(), "GET", "/photos?cors", nil, "X-Ozone-Console", "1")

@@ -124,9 +124,12 @@ const forDisplay = text => text.replace(linkSecret, '$1…').slice(0, maxText);
 /** Returns what the page keeps of an entry of the trace. Headers and the query are not among it. */
 function requestOf({ ozone: summary, time, dur: nanoseconds, http: { response: { statuscode: status } } }) {
   const { operation, bucket, key, user, code } = summary;
+  // Mounts ask whether a name exists before each new file. The answer no would crowd out the real failures.
+  const isLookupMiss = status === 404 && ['HeadObject', 'HeadBucket'].includes(operation);
+  const failedAfterStatus = Boolean(code) && status < 300;
   return {
     time, status, operation, code, milliseconds: nanoseconds / 1e6,
-    failed: status >= 400 || (Boolean(code) && status < 300), // a response can fail after its status was sent
+    failed: (status >= 400 && !isLookupMiss) || failedAfterStatus,
     bucket: forDisplay(bucket), key: forDisplay(key), user: forDisplay(user), reason: forDisplay(reasonOf(summary)),
   };
 }
