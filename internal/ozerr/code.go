@@ -85,5 +85,9 @@ const (
 // started, and callers should slow down.
 const Busy = "busy"
 
+// NoDatanodes is part of the Message of an Unavailable if too few datanodes work for a write. It cannot be a Detail,
+// which older clients would take for the leader's address.
+const NoDatanodes = "found too few datanodes to write to"
+
 // Retired is the Detail of om's ContainerNotFound for a container of which om knows that nothing is needed any more.
 const Retired = "retired"
