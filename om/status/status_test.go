@@ -546,3 +546,29 @@ func TestFilledDiskIsTheCauseOfDoubts(t *testing.T) {
 		t.Errorf("got %v, want the full disk and its consequence", got)
 	}
 }
+
+func TestCleanStartInOpenModeShowsNoWarning(t *testing.T) {
+	for name, change := range map[string]func(*Facts){
+		"clean":           func(*Facts) {},
+		"secure":          func(f *Facts) { f.OmitsReminders = false },
+		"later":           func(f *Facts) { f.JustStarted = false },
+		"absent datanode": func(f *Facts) { f.Datanodes[0].Health = fleet.Stale },
+		"silent datanode": func(f *Facts) { f.Safety.Silent = []string{"dn1"} },
+	} {
+		f := healthy()
+		f.OMs = f.OMs[:1]
+		f.WantedBackups = 0
+		f.OmitsReminders = true
+		f.JustStarted = true
+		f.Safety = &ompb.Safety{Summary: "It is unknown", Unknown: true, UnconfirmedContainers: 1}
+		change(f)
+		got := Assess(f)
+		wantsWarning := name != "clean"
+		if warns := len(got.Problems) > 0; warns != wantsWarning {
+			t.Errorf("%s: got the problems %v, want a warning: %t", name, got.Problems, wantsWarning)
+		}
+		if warns := got.Safety.Summary != ""; warns != wantsWarning {
+			t.Errorf("%s: got the summary %q, want one: %t", name, got.Safety.Summary, wantsWarning)
+		}
+	}
+}
