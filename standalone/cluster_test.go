@@ -180,3 +180,10 @@ func TestCommaInTheFolder(t *testing.T) {
 		t.Errorf("the store has written outside its folder: got %v, want one entry", entries)
 	}
 }
+
+func TestOnlyGatewayDrainsBriefly(t *testing.T) {
+	c := start(t, Options{DataDir: t.TempDir()})
+	if got := c.s3g.DrainTimeout(); got != 5*time.Second {
+		t.Errorf("a paused download holds up a restart for %v, want 5s", got)
+	}
+}

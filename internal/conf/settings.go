@@ -197,7 +197,7 @@ var keys = []Key{
 			"The word after a colon says what anonymous users may do: download, upload or public."},
 	{Name: "mini.s3g.drain.timeout", Kind: KindDuration, Default: "60s", Min: "1ms", Max: "1d",
 		Doc: "How long a stopping gateway waits for the S3 requests in progress. The grace period of systemd, " +
-			"Docker or Kubernetes should be 30 seconds longer."},
+			"Docker or Kubernetes should be 30 seconds longer. A store in one process defaults to 5s."},
 	{Name: "mini.s3g.http2.enabled", Kind: KindBool, Default: "true",
 		Doc: "Speak HTTP/2 over TLS with clients that do not offer HTTP/1.1."},
 	{Name: "mini.s3g.kms.static", Kind: KindBool, Default: "false",
