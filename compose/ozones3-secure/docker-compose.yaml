@@ -1,4 +1,5 @@
-# ozones3 in secure mode. Requests must be signed by a user. The connections between servers
+# ozones3 in secure mode, with three datanodes and copies.
+# Requests must be signed by a user. The connections between servers
 # are encrypted with the admin key, which all of them have.
 #
 #   docker-compose up -d                          builds the image if there is none, and starts

@@ -19,7 +19,7 @@ import (
 
 const developPage = "docs/guides/develop.md"
 
-// TestComposeDevelop follows developPage with a light cluster, whose ports come from .env.
+// TestComposeDevelop follows developPage with a cluster, whose ports come from .env.
 func TestComposeDevelop(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

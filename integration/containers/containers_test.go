@@ -22,7 +22,7 @@ import (
 )
 
 // containers is a cluster of containers of our image: one om, three datanodes and
-// a gateway on a network of their own, with the settings of compose/ozones3.
+// a gateway on a network of their own, like compose/ozones3 with three copies.
 type containers struct {
 	om, s3g   testcontainers.Container
 	datanodes []testcontainers.Container
