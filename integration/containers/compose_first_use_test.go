@@ -20,7 +20,7 @@ func TestComposeFirstUse(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, "docker", "docker-compose")
 	c := startCompose(t, "ozones3")
-	content := []byte("from open mode")
+	content := []byte(strings.Repeat("from open mode", 10_000))
 	s3 := c.gateway("s3g")
 	s3.Sign = s3raw.SignAs("thisisakey", "any")
 	s3.MustPut(t, "/bucket1", nil)
@@ -31,10 +31,15 @@ func TestComposeFirstUse(t *testing.T) {
 		t.Errorf("the path of the bucket: %s", out)
 	}
 
-	t.Log("a change to the light cluster gets advice, and loses nothing")
-	c.write(".env", "OZONE_REPLICATION_FACTOR=1")
+	keepThreeCopies(t, c, content)
+
+	t.Log("volumes of three datanodes get advice without the variable, and lose nothing")
+	c.write(".env", "")
 	c.run("up", "-d")
 	c.awaitStatus("Put OZONE_REPLICATION_FACTOR=3 into .env")
+	refused := c.gateway("s3g").Do(t.Context(), "PUT", "/bucket1/refused", content)
+	check(t, refused.Expect(http.StatusServiceUnavailable))
+	wantCount(t, string(refused.Body), "Datanodes are missing", 1)
 	c.write(".env", "OZONE_REPLICATION_FACTOR=3")
 
 	t.Log("secure mode keeps the data")
@@ -64,6 +69,28 @@ func TestComposeFirstUse(t *testing.T) {
 		list := c.run("exec", "-T", "om", "ozone", "admin", "datanode", "list")
 		return list, strings.Count(list, "HEALTHY") == 5
 	})
+}
+
+// keepThreeCopies takes a cluster from one datanode to three, and checks that bucket1 then needs none in particular.
+func keepThreeCopies(t *testing.T, c *compose, content []byte) {
+	t.Log("an existing bucket gets three copies")
+	wantCount(t, c.run("exec", "-T", "om", "ozone", "admin", "datanode", "list"), "HEALTHY", 1)
+	for _, heading := range []string{"Keep three copies", "Convert existing buckets", "Wait for the copies"} {
+		c.shell(codeBelow(t, "compose/README.md", heading))
+	}
+
+	s3 := c.gateway("s3g")
+	datanodes := strings.Fields(c.run("ps", "-q", "datanode"))
+	if len(datanodes) != 3 {
+		t.Fatalf("got the datanodes %v, want three", datanodes)
+	}
+	for _, id := range datanodes { // any of them may have the folder with the first copy
+		c.shell("docker stop " + id)
+		s3.MustGet(t, "/bucket1/key", content)
+		s3.MustPut(t, "/bucket1/"+id, content)
+		c.shell("docker start " + id)
+		c.up()
+	}
 }
 
 // codeBelow returns the first block of code below a heading of a page.
