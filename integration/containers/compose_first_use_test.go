@@ -36,10 +36,10 @@ func TestComposeFirstUse(t *testing.T) {
 	t.Log("volumes of three datanodes get advice without the variable, and lose nothing")
 	c.write(".env", "")
 	c.run("up", "-d")
-	c.awaitStatus("Put OZONE_REPLICATION_FACTOR=3 into .env")
 	refused := c.gateway("s3g").Do(t.Context(), "PUT", "/bucket1/refused", content)
 	check(t, refused.Expect(http.StatusServiceUnavailable))
 	wantCount(t, string(refused.Body), "Datanodes are missing", 1)
+	c.awaitStatus("Put OZONE_REPLICATION_FACTOR=3 into .env")
 	c.write(".env", "OZONE_REPLICATION_FACTOR=3")
 
 	t.Log("secure mode keeps the data")

@@ -21,8 +21,11 @@ type Config struct {
 	OpenMax       time.Duration `conf:"mini.om.container.open.max"`
 	MinFree       uint64        // diskspace.Settings.UploadMargin
 
-	LeaseTTL     time.Duration // a client must begin to write a leased block within this time
-	AllocateWait time.Duration // how long an allocation waits for datanodes
+	LeaseTTL time.Duration // a client must begin to write a leased block within this time
+
+	// AllocateWait is how long an allocation waits for datanodes. A client gives up an attempt after 5 s, and must hear
+	// before then that datanodes are missing.
+	AllocateWait time.Duration
 
 	DeleteGrace    time.Duration `conf:"ozone.om.block.deleting.grace"`
 	DeleteInterval time.Duration `conf:"ozone.block.deleting.service.interval"`
@@ -34,7 +37,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return conf.WithDefaults(Config{
 		MinFree:  diskspace.Defaults().UploadMargin,
-		LeaseTTL: 10 * time.Minute, AllocateWait: 5 * time.Second, DeleteLimit: 50_000, DeleteBacklog: 200_000,
+		LeaseTTL: 10 * time.Minute, AllocateWait: 4 * time.Second, DeleteLimit: 50_000, DeleteBacklog: 200_000,
 	})
 }
 
