@@ -52,7 +52,8 @@ function howToSecure({ StartCommand: start, CommandPrefix: prefix }) {
   ];
   if (start) {
     return ['Stop ', h('code', {}, start), ', and start it again with these options at the end:',
-      command(settings.map(setting => `-D ${setting}`).join(' \\\n'))];
+      command(settings.map(setting => `-D ${setting}`).join(' \\\n')),
+      start === 'ozone local run' ? 'With make, write them in one line: make run RUN=\'OPTIONS\'' : ''];
   }
   const compose = prefix.match(/^docker[- ]compose/)?.[0];
   if (compose) {
