@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -15,8 +17,26 @@ type Inventory struct {
 	Uploads         int // unfinished multipart uploads
 	StrayFiles      int
 	FirstStrayFile  string
-	// Fingerprint changes with any object, user or setting, but not when the folder is copied.
-	Fingerprint uint64
+	// Fingerprint changes with any object, user or setting, but not when the folder is copied. Later releases compare
+	// it with a stored value, so it covers only MinIO's own bytes, and its formula must never change.
+	Fingerprint uint64 `json:"FingerprintOfFiles"`
+	// FormerFingerprint is all that build ef5dd9ae has stored. It also changes with our built-in policies.
+	FormerFingerprint uint64 `json:"Fingerprint"`
+}
+
+// Matches reports whether the folder is known to be as it was at an earlier inventory.
+func (i Inventory) Matches(earlier Inventory) bool {
+	if earlier.Fingerprint == 0 {
+		return i.FormerFingerprint == earlier.FormerFingerprint
+	}
+	return i.Fingerprint == earlier.Fingerprint
+}
+
+// hashDocument adds one of MinIO's own objects to a fingerprint. An unreadable object counts as absent.
+func hashDocument(fingerprint io.Writer, o Object) {
+	if content, _ := o.document(); content != nil {
+		fmt.Fprintln(fingerprint, o.Key, xxhash.Sum64(content))
+	}
 }
 
 // TakeInventory reads all metadata, and shows each key to visit, including those that cannot be read.
@@ -24,22 +44,33 @@ func (f Folder) TakeInventory(ctx context.Context, visit func(bucket string, o O
 	if all.Buckets, err = f.Buckets(); err != nil {
 		return all, err
 	}
+	fingerprint := xxhash.New()
+	hashDocument(fingerprint, f.serverConfig())
+	for o := range f.Objects(iamFolder) {
+		if isTemporary := strings.HasPrefix(o.Key, "sts/"); !isTemporary {
+			hashDocument(fingerprint, o)
+		}
+	}
+
 	// Whoever needs the users and settings themselves gets their errors.
 	users, _ := f.Users()
 	serverSettings, _ := f.ServerSettings()
-	fingerprint := xxhash.New()
-	if err := json.NewEncoder(fingerprint).Encode([]any{users, serverSettings}); err != nil {
+	former := xxhash.New()
+	if err := json.NewEncoder(former).Encode([]any{users, serverSettings}); err != nil {
 		return all, err
 	}
+
+	both := io.MultiWriter(fingerprint, former)
 	for _, bucket := range all.Buckets {
+		hashDocument(fingerprint, f.bucketMetadata(bucket))
 		if settings, _ := f.BucketSettings(bucket); settings != nil {
-			fmt.Fprintln(fingerprint, bucket, settings)
+			fmt.Fprintln(former, bucket, settings)
 		}
 		for o := range f.Objects(bucket) {
 			if ctx.Err() != nil {
 				return all, ctx.Err()
 			}
-			fmt.Fprintln(fingerprint, bucket, o.Key, o.sum)
+			fmt.Fprintln(both, bucket, o.Key, o.sum)
 			if o.IsStray {
 				if all.StrayFiles++; all.StrayFiles == 1 {
 					all.FirstStrayFile = bucket + "/" + o.Key
@@ -61,5 +92,6 @@ func (f Folder) TakeInventory(ctx context.Context, visit func(bucket string, o O
 		}
 	}
 	all.Fingerprint = fingerprint.Sum64()
+	all.FormerFingerprint = former.Sum64()
 	return all, nil
 }

@@ -36,9 +36,15 @@ func (o Object) decodeJSON(value any) error {
 	return inFile(o.Versions[0].dir, json.Unmarshal(text, value))
 }
 
+func (f Folder) serverConfig() Object { return f.Object(SystemFolder, "config/config.json") }
+
+func (f Folder) bucketMetadata(bucket string) Object {
+	return f.Object(SystemFolder, "buckets/"+bucket+"/.metadata.bin")
+}
+
 // BucketSettings returns the documents of a bucket by the query parameters of S3, such as "lifecycle", and its "quota".
 func (f Folder) BucketSettings(bucket string) (map[string][]byte, error) {
-	o := f.Object(SystemFolder, "buckets/"+bucket+"/.metadata.bin")
+	o := f.bucketMetadata(bucket)
 	stored, err := o.document()
 	if stored == nil || err != nil {
 		return nil, err
@@ -89,7 +95,7 @@ const RegionVariable = "MINIO_SITE_REGION"
 // MINIO_NOTIFY_WEBHOOK_ENABLE_primary. Only the region comes with "=" and its value, because others may be secret.
 func (f Folder) ServerSettings() (variables []string, _ error) {
 	var config map[string]map[string][]struct{ Key, Value string }
-	err := f.Object(SystemFolder, "config/config.json").decodeJSON(&config)
+	err := f.serverConfig().decodeJSON(&config)
 	for subsystem, targets := range config {
 		for target, pairs := range targets {
 			values := map[string]string{}

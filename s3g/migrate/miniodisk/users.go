@@ -16,6 +16,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
+const iamFolder = SystemFolder + "/config/iam"
+
 // identity is the document of a user or a service account.
 type identity struct {
 	Credentials struct {
@@ -42,7 +44,7 @@ func (f Folder) Users() (*api.IAM, error) {
 	attachments := map[string]map[string]api.Attached{
 		"users": all.UserPolicies, "groups": all.GroupPolicies, "sts-users": all.STSPolicies,
 	}
-	for o := range f.Objects(SystemFolder + "/config/iam") {
+	for o := range f.Objects(iamFolder) {
 		kind, rest, _ := strings.Cut(o.Key, "/")
 		name := path.Dir(rest)
 		isTemporary := kind == "sts"
@@ -100,5 +102,5 @@ func (o Object) serviceAccount(name string) (api.Key, error) {
 	if policy, _ := key.Claims["sessionPolicy"].(string); err == nil && policy != "" {
 		key.SessionPolicy, err = base64.StdEncoding.DecodeString(policy)
 	}
-	return key, inFile(SystemFolder+"/config/iam/"+o.Key, err)
+	return key, inFile(iamFolder+"/"+o.Key, err)
 }

@@ -456,3 +456,31 @@ func TestKeysOfARenamedRootAreRefusedBeforeCopying(t *testing.T) {
 	v.must(v.start())
 	v.wantAnswersOfMinIO()
 }
+
+func TestRecordOfAnEarlierBuildIsReplacedOnlyIfItMatches(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	v.must(v.start())
+	store := filepath.Join(v.dir, convertedFolder)
+	current, err := readConversion(store)
+	v.must(err)
+	startWithRecord := func(fingerprint uint64) {
+		v.stop()
+		v.must(os.WriteFile(filepath.Join(store, recordFile), fmt.Appendf(nil, `{"Fingerprint":%d}`, fingerprint), 0o600))
+		v.must(v.start())
+	}
+
+	startWithRecord(current.FormerFingerprint + 1)
+	testenv.Eventually(t, "a warning", func() bool {
+		status, _ := v.store.Client().Status(t.Context())
+		return strings.Contains(fmt.Sprint(status.Problems), "minio-has-written")
+	})
+	if got, _ := readConversion(store); got.Fingerprint != 0 {
+		t.Error("a record that does not match was replaced")
+	}
+
+	startWithRecord(current.FormerFingerprint)
+	v.note()
+	if got, _ := readConversion(store); got.Fingerprint != current.Fingerprint {
+		t.Errorf("the record has the fingerprint %d, want %d", got.Fingerprint, current.Fingerprint)
+	}
+}
