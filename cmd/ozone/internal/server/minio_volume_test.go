@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -224,8 +225,8 @@ func TestDamageInAMinIOVolumeCanBeAccepted(t *testing.T) {
 	}
 	v.must(v.start())
 	v.must(v.do("admin", "GET", "files/parts").Expect(404))
-	if note, want := v.note(), "only they have: object files/a-b, object files/parts"; !strings.HasSuffix(note, want) {
-		t.Errorf("got %q, want %q at its end", note, want)
+	if note, want := v.note(), "of 2 items: object files/a-b, object files/parts."; !strings.Contains(note, want) {
+		t.Errorf("got %q, want %q in it", note, want)
 	}
 }
 
@@ -312,9 +313,19 @@ func TestAdviceAfterAPartialRemovalKeepsTheStore(t *testing.T) {
 func TestPlainFilesInAMinIOVolumeAreKept(t *testing.T) {
 	v := newVolume(t, miniovolume.Newer)
 	v.must(os.WriteFile(v.dir+"/empty/.env", nil, 0o600))
+	for i := range 6 {
+		v.must(os.WriteFile(fmt.Sprint(v.dir, "/empty/dump", i), nil, 0o600))
+	}
 	v.must(v.start())
-	if note := v.note(); !strings.HasSuffix(note, "only they have: the plain file empty/.env") {
-		t.Errorf("got %q, want it to name the file", note)
+	inOrder := regexp.MustCompile(`only copy of 7 items: the plain file .*, and 2 more. .* is in (\S+)\. .*destroys.*rm -rf`)
+	match := inOrder.FindStringSubmatch(v.note())
+	if match == nil {
+		t.Fatalf("got %q, want it to match %s", v.note(), inOrder)
+	}
+	list, err := os.ReadFile(match[1])
+	v.must(err)
+	if got := bytes.Count(list, []byte(`the plain file "empty/`)); got != 7 {
+		t.Errorf("the list names %d files, want 7: %s", got, list)
 	}
 	v.must(os.WriteFile(v.dir+"/files/a/dump.sql", nil, 0o600))
 	v.must(v.start())
