@@ -204,3 +204,11 @@ func (n Datanode) AvailableBefore(level Level) int64 {
 	free := n.Remaining + disk.Threshold(Reserve)
 	return int64(free) - int64(disk.Threshold(level))
 }
+
+// RoomToStart returns how many bytes a new store needs besides the objects with which it is filled: the reserve of a
+// full disk, and room for the store's own files and the first uploads.
+func (d Disk) RoomToStart() uint64 {
+	const ownFiles = 32 << 20
+	firstUploads := min(d.Capacity/10, 1<<30)
+	return d.Threshold(Full) + ownFiles + firstUploads
+}

@@ -495,3 +495,22 @@ func TestRecordOfAnEarlierBuildIsReplacedOnlyIfItMatches(t *testing.T) {
 		t.Errorf("the record has the fingerprint %d, want %d", got.Fingerprint, current.Fingerprint)
 	}
 }
+
+func TestFreeingWhatIsAskedForLeavesRoomForUploads(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	var lines string
+	v.onOutput = func(line string) { lines += line }
+	for megabytes := 20; ; megabytes++ {
+		err := v.start(fmt.Sprint("mini.disk.capacity=", megabytes, "MB"))
+		if !strings.Contains(fmt.Sprint(err), "free that much") {
+			v.must(err)
+			break
+		}
+	}
+	s3 := s3raw.New(v.store.Endpoint())
+	s3.Sign = s3raw.SignAs("admin", "admin-example")
+	s3.MustPut(t, "/files/new", make([]byte, 1<<20))
+	if !strings.Contains(lines, ".mini-ozone.new") {
+		t.Errorf("no line names the hidden copy: %s", lines)
+	}
+}
