@@ -144,6 +144,26 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 	return inventory, im.result()
 }
 
+// WithoutEffect returns lines for Options.Accept that name what a MinIO with this administrator ignores in its folder:
+// statements of bucket policies for certain users, and the access keys of a former administrator.
+func WithoutEffect(dir miniodisk.Folder, administrator string) []string {
+	lines := []string{Unsupported + " statement *"} // see usablePolicy
+	users, err := dir.Users()
+	if err != nil { // the survey reports it
+		return lines
+	}
+	for id, key := range users.Keys {
+		_, isOfUser := users.Users[key.Parent]
+		// The keys of users of LDAP and of identity providers work, although their owners are not in the folder.
+		_, hasExternalPolicy := users.STSPolicies[key.Parent]
+		isExternal := hasExternalPolicy || key.Claims["sub"] != nil || key.Claims["ldapUser"] != nil
+		if !isOfUser && !isExternal && key.Parent != administrator {
+			lines = append(lines, Unsupported+" "+api.KeyEntity+" "+printable(id))
+		}
+	}
+	return lines
+}
+
 // notesOnNames warns of the users, groups and access keys whose names MinIO allows, but Mini Ozone does not.
 func notesOnNames(users *api.IAM) (notes []Difference) {
 	add := func(entity string, names iter.Seq[string]) {

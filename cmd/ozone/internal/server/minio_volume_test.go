@@ -387,6 +387,10 @@ func TestPassphraseOfAMinIOUserIsKept(t *testing.T) {
 		t.Errorf("got %q, want %q in it", lines, want)
 	}
 
+	if size := dirsize.Of(filepath.Join(v.dir, unfinishedFolder, "datanode-1")); size > 1<<20 {
+		t.Errorf("%d bytes were copied before the refusal", size)
+	}
+
 	const passphrase = "mein Paßwort!"
 	v.replaceInSetting(file, `{"version"`, "reader-exampl ", passphrase)
 	v.must(v.start())
@@ -456,16 +460,17 @@ func TestSurveyFindsOddMetadata(t *testing.T) {
 	}
 }
 
-func TestKeysOfARenamedRootAreRefusedBeforeCopying(t *testing.T) {
+// MinIO itself ignores such keys and statements, so they must not keep the store from starting.
+func TestWhatHasNoEffectOnMinIOIsOnlyNoted(t *testing.T) {
 	v := newVolume(t, miniovolume.Newer)
 	v.root = "other"
-	v.wantRefusal(acceptFile)
-	if size := dirsize.Of(filepath.Join(v.dir, unfinishedFolder, "datanode-1")); size > 1<<20 {
-		t.Errorf("%d bytes were copied before the refusal", size)
-	}
-	v.root = "admin"
+	v.replaceInSetting("buckets/files/.metadata.bin", "\x01\x00\x01\x00\xde", `"AWS":["*"]`, `"AWS":["u"]`)
 	v.must(v.start())
-	v.wantAnswersOfMinIO()
+	for _, want := range []string{"access key ", "(for certain users)"} {
+		if note := v.note(); !strings.Contains(note, want) {
+			t.Errorf("got %q, want %q in it", note, want)
+		}
+	}
 }
 
 func TestRecordOfAnEarlierBuildIsReplacedOnlyIfItMatches(t *testing.T) {
