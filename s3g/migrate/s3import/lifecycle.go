@@ -3,16 +3,36 @@ package s3import
 import (
 	"encoding/xml"
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // lifecycleRule is a rule with all of its elements, including those that only some stores have.
 type lifecycleRule struct {
-	ID       string `xml:"ID"`
-	Elements []struct {
-		XMLName xml.Name
-		Content string `xml:",innerxml"`
-	} `xml:",any"`
+	ID       string        `xml:"ID"`
+	Elements []ruleElement `xml:",any"`
+}
+
+type ruleElement struct {
+	XMLName xml.Name
+	Content string `xml:",innerxml"`
+}
+
+// keepOneSelector drops the empty one of Prefix and Filter, because MinIO can store both, and S3 allows only one. It
+// returns false if both select something.
+func (r *lifecycleRule) keepOneSelector() bool {
+	prefix := slices.IndexFunc(r.Elements, func(e ruleElement) bool { return e.XMLName.Local == "Prefix" })
+	filter := slices.IndexFunc(r.Elements, func(e ruleElement) bool { return e.XMLName.Local == "Filter" })
+	switch {
+	case prefix < 0 || filter < 0:
+	case r.Elements[prefix].Content == "":
+		r.Elements = slices.Delete(r.Elements, prefix, prefix+1)
+	case sameSetting([]byte("<Filter>"+r.Elements[filter].Content+"</Filter>"), []byte("<Filter/>")):
+		r.Elements = slices.Delete(r.Elements, filter, filter+1)
+	default:
+		return false
+	}
+	return true
 }
 
 // ruleElements are the elements of rules that this store applies. The value is true for actions.
@@ -39,6 +59,10 @@ func usableRules(doc []byte) (usable []byte, unusable []string, err error) {
 	}
 	var rules strings.Builder
 	for _, rule := range config.Rules {
+		if !rule.keepOneSelector() {
+			unusable = append(unusable, fmt.Sprintf("lifecycle rule %q (with both Prefix and Filter)", rule.ID))
+			continue
+		}
 		hasAction := false
 		var kept strings.Builder
 		for _, element := range rule.Elements {
