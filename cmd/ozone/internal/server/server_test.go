@@ -96,7 +96,7 @@ func TestSettings(t *testing.T) {
 	if err := os.WriteFile(file, []byte("# comment\nexport MINIO_DOMAIN=\"s3.example.com\"\nMINIO_SCANNER_SPEED=fast\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	e := testEnvironment(t, "MINIO_CONFIG_ENV_FILE="+file, "MINIO_REGION=eu-west-2", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_PROMETHEUS_AUTH_TYPE=public", "MINIO_KMS_SECRET_KEY=k1:AAAA",
+	e := testEnvironment(t, "MINIO_CONFIG_ENV_FILE="+file, "MINIO_REGION=eu-west-2", "MINIO_UPDATE=off", "MINIO_BROWSER=False", "MINIO_PROMETHEUS_AUTH_TYPE=public", "MINIO_KMS_SECRET_KEY=k1:AAAA",
 		"MINIO_NOTIFY_WEBHOOK_ENABLE_PRIMARY=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_PRIMARY=http://hook:8080/in", "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_PRIMARY=t/0",
 		"MINIO_NOTIFY_NATS_ENABLE=on", "MINIO_NOTIFY_NATS_ADDRESS=nats:4222", "MINIO_NOTIFY_NATS_SUBJECT=events",
 		"MINIO_API_STALE_UPLOADS_EXPIRY=6h",
