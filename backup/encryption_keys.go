@@ -78,7 +78,8 @@ func (s Store) tryKey(key *ompb.DataKey) error {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidArgument, "the backup lacks the encryption key %q, which objects or their history "+
-		"need: give the key to all gateways and restart them, or delete and purge those objects", key.KeyId)
+		"need: give the key to all gateways and restart them, or delete and purge those objects, "+
+		"which destroys them", key.KeyId)
 }
 
 // isMissingKey reports whether a search has ended because tryKey found a key that the backup lacks.

@@ -19,7 +19,7 @@ const copySuffix = ".copy"
 
 // remedy is how an operator repairs an id file.
 const remedy = "restore its content or, if other datanodes have the blocks, empty the directory, " +
-	"so that they are copied here again"
+	"so that they are copied here again; that destroys every block that has no other copy"
 
 // copiedFiles are the id files with a copy. The list of directories has none, because it
 // changes, and damage in it only reports a missing directory that never existed.

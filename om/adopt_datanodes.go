@@ -41,7 +41,8 @@ func (s *Server) adoptDatanodes(ctx context.Context, leader *leaderState,
 	}
 	if others := s.member.PeersOfOtherRecoveries(ctx); len(others) > 0 {
 		return nil, ozerr.New(ozerr.InvalidRequest, "other metadata of this cluster is in use at %s. If that is the "+
-			"right one, start %s with an empty directory instead. Otherwise stop those metadata servers, and try again",
+			"right one, start %s with an empty directory instead, and keep the old one. "+
+			"Otherwise stop those metadata servers, and try again",
 			strings.Join(others, ", "), s.cfg.ID)
 	}
 
@@ -128,7 +129,8 @@ func (s *Server) checkNoOtherLeader(hb *dnpb.Heartbeat) error {
 	}
 	return ozerr.New(ozerr.InvalidRequest,
 		"datanode %s still follows another leader, so the other metadata servers have lost "+
-			"nothing. Start %s with an empty directory instead, or stop the other metadata servers and try again",
+			"nothing. Start %s with an empty directory instead, and keep the old one; "+
+			"or stop the other metadata servers and try again",
 		describeNode(hb.Node), s.cfg.ID)
 }
 

@@ -204,7 +204,8 @@ func (s *Server) checkNotFromClone(hb *dnpb.Heartbeat) error {
 	}
 	s.foreign.add(hb) // so that the status lists the datanode
 	return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
-		"metadata: correct the addresses of the metadata servers, or empty its directories to use it here")
+		"metadata: correct the addresses of the metadata servers, or empty its directories to use it here, "+
+		"which destroys its blocks, also those that exist nowhere else")
 }
 
 // exitAsOutdated makes this om exit, because the sender of hb knows of log entries that this om lacks. It always

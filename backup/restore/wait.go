@@ -239,5 +239,5 @@ func checkKeys(ctx context.Context, c *client.Client) error {
 		advice = "Check that Vault works and that mini.s3g.kms.vault.* is set as in the original store"
 	}
 	return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but %s. %s. If the key is lost for good, "+
-		"delete and purge the objects that cannot be read", failures[0].Text(), advice)
+		"delete and purge the objects that cannot be read, which destroys them", failures[0].Text(), advice)
 }

@@ -57,7 +57,8 @@ var backupEntries = [...]Entry{{
 	Severity: Warning,
 	Title:    "This is a trial restore",
 	Meaning:  "The store makes no backups, replicates nothing, sends no events and applies no lifecycle rules.",
-	Advice: "Delete this store when you are done. To keep it instead, check its lifecycle rules, and make " +
+	Advice: "Delete this store when you are done, which destroys all that was written to it since the restore. " +
+		"To keep it instead, check its lifecycle rules, and make " +
 		"sure that the original is stopped. Replicas of its buckets may have newer objects, which it would " +
 		`replace: copy those back first. Then run "ozone backup resume".`,
 }, {

@@ -63,7 +63,8 @@ var dataEntries = [...]Entry{{
 	Title:    "cannot be read",
 	Meaning:  "The disks in reach do not have all of their data.",
 	Advice: "If a disk was taken away, bring it back. Restore the objects from a copy, or delete them, only " +
-		`if their disks are lost. "ozone admin container report" lists all of the objects.`,
+		"if their disks are lost: either step replaces or removes what those disks have. " +
+		`"ozone admin container report" lists all of the objects.`,
 }, {
 	Kind:     HistoryUnreadable,
 	Severity: Error,

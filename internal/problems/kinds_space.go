@@ -91,15 +91,16 @@ var spaceEntries = [...]Entry{{
 	Meaning: "Those that were older than a day are kept for a day, even if writes fail. Those in snapshots " +
 		"stay until the snapshots are deleted.",
 	Advice: `If the changes were a mistake or an attack, run "ozone undo BUCKET". Otherwise delete the ` +
-		"snapshots that you do not need, and purge the history.",
+		"snapshots that you do not need, and purge the history. What only they have is then lost for good.",
 	Causes: []Kind{StoreFull, LowSpace},
 }, {
 	Kind:     UndoWindowShrunk,
 	Severity: Warning,
 	Title:    "The undo window has shrunk",
 	Meaning:  "Deleted and overwritten objects were dropped early. Snapshots are kept.",
-	Advice: "Add space, delete snapshots, or shorten the undo window of buckets that change much. This " +
-		"warning ends an hour after the shortage.",
+	Advice: "Add space, delete snapshots, or shorten the undo window of buckets that change much. What " +
+		"only those snapshots or the older history have is then lost for good. This warning ends an hour after " +
+		"the shortage.",
 	Causes: []Kind{MetadataDiskFull, StoreFull, LowSpace},
 }, {
 	Kind:     MemoryTooSmall,

@@ -104,7 +104,7 @@ func (m *Member) PeersOfOtherRecoveries(ctx context.Context) (ids []string) {
 // metadata from a later recovery. This om must then neither serve clients nor command its remaining datanodes.
 func (m *Member) Superseded(datanode string, later raftnode.Identity) error {
 	err := fmt.Errorf("the metadata in %s is no longer used, because datanode %s follows %v. Start this metadata "+
-		"server with an empty directory. "+
+		"server with an empty directory, and keep the old one, which may have the only record of some changes. "+
 		"To use this metadata all the same, stop all metadata servers and run: ozone admin om recover --dir %[1]s",
 		m.cfg.Dir, datanode, later)
 	m.Fail(errors.Join(err, m.node.Supersede(later.Recovery, err)))
@@ -169,11 +169,12 @@ func (m *Member) errOutnumbered(own raftnode.Identity, otherCluster string, othe
 	advice := "if this metadata server has the settings of another " +
 		"store, correct them; if the others lost their metadata and began anew, stop them and see " +
 		"docs/guides/metadata-recovery.md; only if nothing here is needed any more, " +
-		"start this metadata server with an empty directory to make it a member of theirs"
+		"start this metadata server with an empty directory to make it a member of theirs; " +
+		"without the old directory, its objects are lost"
 	if own.Recovery != 0 { // this om's metadata was recovered, or restored from a backup
 		advice = "if this is a backup of another store, restore the right one; if they began anew because their " +
 			"metadata was lost, stop them, empty their directories and start all metadata servers: " +
-			"they will join this one"
+			"they will join this one, and all that was written to them since is lost"
 	}
 	return fmt.Errorf("the metadata in %s belongs to cluster %s, but %s belong to cluster %s; nothing was changed; %s",
 		m.cfg.Dir, own.Cluster, english.WordSeries(otherIDs, "and"), otherCluster, advice)

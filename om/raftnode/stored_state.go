@@ -94,7 +94,7 @@ func (s *snapshots) recoverAtStart(tableIndex, newestRowIndex uint64) error {
 
 	if tableIndex < saved.TableIndex {
 		return fmt.Errorf("raftnode: the table is at entry %d, but the checkpoint says %d: "+
-			"state was lost; wipe this node and let it rejoin", tableIndex, saved.TableIndex)
+			"state was lost", tableIndex, saved.TableIndex)
 	}
 
 	lastLogIndex, err := s.logs.LastIndex()

@@ -148,7 +148,8 @@ func heldHistory(f *Facts) *ompb.Problem {
 	if len(f.UndoHeld) == 0 || f.Freeing || f.lacksHardware() {
 		return nil
 	}
-	purge := `"ozone sh bucket purge-history ` + f.UndoHeld[0] + `" frees the most space at once.`
+	purge := `"ozone sh bucket purge-history ` + f.UndoHeld[0] + `" frees the most space at once, ` +
+		"and erases all that an undo of that bucket could bring back."
 	return problems.Found{Kind: problems.HistoryHeld, Items: f.UndoHeld, AdviceAfter: purge}.Problem()
 }
 

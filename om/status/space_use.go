@@ -185,7 +185,8 @@ func (s Space) AdviceForWriters(deletionsStopped bool) string {
 		return remedies[0].sentence("space" /* amount */) + adviceForOtherFiles
 	}
 	return `Add disks as "ozone admin status" says, or delete objects and run ` +
-		`"ozone sh bucket purge-history /s3v/BUCKET".` + s.adviceForVersions() + adviceForOtherFiles
+		`"ozone sh bucket purge-history /s3v/BUCKET". That erases all deleted and overwritten objects of the ` +
+		"bucket for good." + s.adviceForVersions() + adviceForOtherFiles
 }
 
 // adviceForVersions continues the advice to delete objects, if that alone may free nothing.

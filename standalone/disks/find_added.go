@@ -36,7 +36,7 @@ func (s *Set) checkNoAddedDiskSurvives(ctx context.Context) error {
 	// The disks are not used automatically, because they may be backup copies, or planted by another user.
 	return ozerr.New(ozerr.InvalidRequest, "the folders are empty, but a store that had them also had these disks: "+
 		"%s. Mount its other disks, or add these to the command line if the others are lost. To begin a new store, "+
-		"empty these too", strings.Join(found, " "))
+		"empty these too, which destroys the objects of the earlier store", strings.Join(found, " "))
 }
 
 // searchAddedDisks searches the machine's mounts for surviving disks of an earlier store, and returns their paths,
@@ -58,7 +58,8 @@ func (s *Set) searchAddedDisks(ctx context.Context) []string {
 			s.opts.Log.Warn().Str("path", result.Path).
 				Msg("this path does not answer, so it was not searched for disks. " +
 					"If an earlier store used the server's folders and has disks at this path, " +
-					"stop the server, empty the folders, and mount the disks")
+					"stop the server, empty the folders, which destroys all that was written since this start, " +
+					"and mount the disks")
 		}
 	}
 	return slices.Sorted(maps.Values(pathByDiskID))

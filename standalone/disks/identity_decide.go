@@ -62,7 +62,8 @@ func (f identityFacts) rows() []identityRow {
 			name:    "same-disk-twice",
 			applies: f.duplicateDisk != "",
 			refusal: f.duplicateDisk + " are copies of one disk. Mount the right disks, " +
-				"or empty the older copy to use it as a new disk; then start again",
+				"or empty the older copy to use it as a new disk, which destroys all that only this copy has; " +
+				"then start again",
 		},
 		{
 			name:    "two-machines",
@@ -74,7 +75,7 @@ func (f identityFacts) rows() []identityRow {
 			name:    "two-stores",
 			applies: f.mixedStores != "",
 			refusal: f.mixedStores + ". Mount the right disks. If the data of one of these stores is " +
-				"not needed any more, empty its folders; then start again",
+				"not needed any more, empty its folders, which destroys its objects; then start again",
 		},
 		// One folder is a complete single-folder store, and the other disks were added to a copy of that folder.
 		grownApart(f.singleFolderStore, "the other disks"),

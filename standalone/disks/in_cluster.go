@@ -118,7 +118,8 @@ func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
 	if recordedRole := s.consensus.state.Role; recordedRole == nil { // the disks last ran as a single server
 		return ozerr.New(ozerr.InvalidRequest, "%s is from the time before this store became a cluster. Mount the "+
 			"present disks of this machine, or start it with empty ones. But if you have gone back to that time on "+
-			"purpose, keep these disks, and give the other machines empty ones", labelled[0].Path)
+			"purpose, keep these disks, and give the other machines empty ones; "+
+			"all that was written to the cluster is then lost", labelled[0].Path)
 	}
 	return s.resume(ctx, labelled)
 }

@@ -37,7 +37,8 @@ func contradiction(own Greeting, reply answer) string {
 		return fmt.Sprintf("%s and %s have different root credentials: set the same MINIO_ROOT_USER and "+
 			"MINIO_ROOT_PASSWORD on every machine", own.Host, other.Host)
 	case successorOf(own, other) != "": // the other machine says that this machine's om now runs on another host
-		return fmt.Sprintf("%s was replaced by %s: keep its server off, or empty its folders to add it anew",
+		return fmt.Sprintf("%s was replaced by %s: keep its server off, or empty its folders to add it anew, "+
+			"which destroys all data that the other machines have not rebuilt yet",
 			own.Host, successorOf(own, other))
 	case !shareMasterKeys(own, other):
 		return differentMasterKeys(own, other)
@@ -158,7 +159,8 @@ func differentStores(a, b Greeting) string {
 	return fmt.Sprintf("%s on %s and %s on %s have data of two stores, which cannot be merged: the first belongs to "+
 		"%s, and the second to %s. If a wrong disk is mounted, mount the right one. Otherwise start each store with "+
 		`its previous command line, see with "ozone admin status" which has your objects, and copy what you need `+
-		"from the other before you empty its folders", a.Data, a.Host, b.Data, b.Host, kindOfStore(a), kindOfStore(b))
+		"from the other before you empty its folders, which destroys the rest",
+		a.Data, a.Host, b.Data, b.Host, kindOfStore(a), kindOfStore(b))
 }
 
 func kindOfStore(g Greeting) string {
