@@ -11,9 +11,12 @@ import (
 
 func TestQuery(t *testing.T) {
 	for raw, want := range map[string]string{
-		"":               "",
-		"prefix=a&acl":   "prefix=a&acl",
-		"a=b&Signature=": "a=b&Signature=-",
+		"":                      "",
+		`a=b\u0026Signature=00`: `a=b\u0026Signature=-`,
+		"a=b%26Signature%3D00":  "a=b%26Signature%3D-",
+		"a=b;Signature=00&c=d":  "a=b;Signature=-&c=d",
+		"prefix=a&acl":          "prefix=a&acl",
+		"a=b&Signature=":        "a=b&Signature=-",
 		"X-Amz-Credential=AKIA%2F20260101&X-Amz-Signature=00&X-Amz-Security-Token=x&X-Amz-Expires=60": "X-Amz-Credential=-&X-Amz-Signature=-&X-Amz-Security-Token=-&X-Amz-Expires=60",
 		"Action=AssumeRoleWithWebIdentity&WebIdentityToken=eyJ":                                       "Action=AssumeRoleWithWebIdentity&WebIdentityToken=-",
 		"%57ebIdentityToken=eyJ&%zz=a":                                                                "%57ebIdentityToken=-&%zz=-",
