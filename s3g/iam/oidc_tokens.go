@@ -75,11 +75,13 @@ func expiredToken(at time.Time) error {
 
 // issuerAndAudience returns the issuer and the audience that a token names. They are not verified yet.
 func issuerAndAudience(token string) (issuer string, audience []string, err error) {
-	claims := jwt.MapClaims{}
-	// An oversized or unreadable token leaves claims empty, and is refused below. Other faults are left to verify.
-	if len(token) <= maxWebToken {
-		_, _, _ = jwt.NewParser().ParseUnverified(token, claims)
+	if len(token) > maxWebToken {
+		return "", nil, invalidToken("The web identity token has %d bytes, but at most %d are allowed. "+
+			"Let the identity provider send fewer claims or groups.", len(token), maxWebToken)
 	}
+	claims := jwt.MapClaims{}
+	// An unreadable token leaves claims empty, and is refused below. Other faults are left to verify.
+	_, _, _ = jwt.NewParser().ParseUnverified(token, claims)
 	if iss, _ := claims.GetIssuer(); iss != "" {
 		audience, _ = claims.GetAudience()
 		return iss, audience, nil
