@@ -14,7 +14,7 @@ import (
 
 // admitsAnybody reports whether every web page knows credentials for the store.
 func (c *Config) admitsAnybody() bool {
-	return !c.Secure || c.RootSecretKey == identity.DefaultCredential
+	return !c.Secure || c.RootSecretKey == identity.DefaultCredential || c.RootSecretKey == identity.FixtureSecret
 }
 
 // checkBrowser refuses requests with which a malicious web page could abuse the store through a visitor's browser.
@@ -25,7 +25,7 @@ func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, resource 
 		return s3err.AccessDenied.With("Objects at the address of the web console cannot be service workers.")
 	}
 
-	// The other attacks need credentials, which a page has only in open mode or with the default password.
+	// The other attacks need credentials, which a page has only in open mode or with a published password.
 	if !g.cfg.admitsAnybody() {
 		return nil
 	}

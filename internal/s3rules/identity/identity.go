@@ -48,3 +48,6 @@ func IsAccountID(s string) bool {
 
 // DefaultCredential is the access key and the secret key of "ozone server" until somebody chooses others, as in MinIO.
 const DefaultCredential = "minioadmin"
+
+// FixtureSecret is the published secret key of a store for an application's tests.
+const FixtureSecret = "test-secret"
