@@ -3,6 +3,7 @@ package admin
 import (
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
@@ -36,9 +37,14 @@ func (c *call) acquireSpareMemory() (release func(), err error) {
 	if c.Caller != nil {
 		user = c.Caller.Holder()
 	}
+	if c.hadTurn { // it may have changed something since, and so must not be refused
+		grant, err := c.turns.Acquire(c.ctx, fairqueue.Class{User: user}, 1)
+		return grant.Release, err
+	}
 	if release, err = c.turns.Wait(c.ctx, user); err != nil {
 		return nil, s3err.SlowDown.Wrap(err)
 	}
+	c.hadTurn = true
 	return release, nil
 }
 
