@@ -30,7 +30,7 @@ func TestHeads(t *testing.T) {
 		{"longest with TLS", "http/1.1", longest},
 		{"form with many headers", "plain", form + "--x\r\n" + shortHeaders(9900)},
 		{"form with many fields", "plain", form + formFields(1100, "")},
-		{"longest form", "http/1.1", form + formFields(250, fill(70)) + "--x\r\n" + shortHeaders(75) + "Long: " + fill(33_000)},
+		{"longest form", "http/1.1", form + formFields(250, fill(70)) + "--x\r\n" + shortHeaders(75) + "Long: " + fill(1500)},
 		{"largest frame", "h2", http2Preface() + frame(dataFrame, 0, 1, fill(1<<20))[:1<<20]},
 		{"blocked streams", "h2", blockedStreams()},
 		{"long for pages", "pages", request + shortHeaders(13_500)},

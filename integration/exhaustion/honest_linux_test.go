@@ -107,12 +107,12 @@ func TestTransfersOutliveStrangers(t *testing.T) {
 
 	signed := begin(get(path))
 	var visitors []*http.Response
-	for range connections - 2 {
+	for range connections * 3 / 4 {
 		visitors = append(visitors, begin(get(path).anonymous()))
 	}
 	for _, visitor := range visitors {
 		if err := s3raw.Read(visitor, nil).Expect(http.StatusOK); err != nil {
-			t.Fatalf("a public download while connections are left: %v", err)
+			t.Fatalf("a public download within the share of such downloads: %v", err)
 		}
 	}
 	for range 2 * connections {

@@ -144,8 +144,12 @@ func TestTheLongestStalledStrangerIsReplaced(t *testing.T) {
 		c.Changed(conn, http.StateActive)
 		return ctx
 	}
-	proved := add()
-	done := Protect(proved)
+	proved, provedConn := addActive(t, c)
+	PlaceOf(proved).Protect()
+	shares := 2
+	for range shares { // the handler returns, but its response is not sent yet
+		PlaceOf(proved).AfterResponse(func() { shares-- })
+	}
 	moving := add()
 	stalled := add()
 	PlaceOf(moving).NoteProgress()
@@ -156,7 +160,16 @@ func TestTheLongestStalledStrangerIsReplaced(t *testing.T) {
 	if err := errors.Join(proved.Err(), moving.Err()); err != nil {
 		t.Errorf("the other requests: %v", err)
 	}
-	done()
+	if PlaceOf(stalled).Protect() {
+		t.Error("a request may begin on a replaced connection")
+	}
+	if shares != 1 {
+		t.Errorf("the protected connection holds %d shares, want 1", shares)
+	}
+	c.Changed(provedConn, http.StateIdle)
+	if shares != 0 {
+		t.Errorf("the idle connection holds %d shares, want 0", shares)
+	}
 	for range 3 {
 		add()
 	}
@@ -194,7 +207,7 @@ func TestOnlyHeavyStrangersAreClosedForMemory(t *testing.T) {
 	}
 	light := holding(weightlessBytes)
 	proved := holding(minWeightLimit)
-	defer Protect(proved)()
+	PlaceOf(proved).Protect()
 	older := holding(minWeightLimit)
 	newer := holding(minWeightLimit)
 	if older.Err() == nil {

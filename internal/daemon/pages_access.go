@@ -35,8 +35,7 @@ func requireToken(pages http.Handler, access Access) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		proved := presentsToken(r, access.Token)
 		if proved {
-			done := Protect(r.Context())
-			defer done()
+			PlaceOf(r.Context()).Protect()
 		}
 		if proved || access.public(r.URL.Path) {
 			pages.ServeHTTP(w, r)

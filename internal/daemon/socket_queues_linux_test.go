@@ -7,9 +7,8 @@ import (
 	"net/http"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func socketPair(t *testing.T) (client, server net.Conn) {
@@ -31,11 +30,10 @@ func socketPair(t *testing.T) (client, server net.Conn) {
 	return client, server
 }
 
-func TestAnUnreadResponseKeepsItsPlace(t *testing.T) {
+// closeUnread closes a connection of c whose client has yet to read the bytes that were sent.
+func closeUnread(t *testing.T, c *Connections) (client net.Conn, sent int) {
 	client, server := socketPair(t)
-	c := NewConnections(8, nil)
 	place := PlaceOf(c.Add(t.Context(), server))
-	sent := 0
 	for unsentBytes(server.(*net.TCPConn)) < 16*weightlessBytes {
 		n, err := server.Write(make([]byte, weightlessBytes))
 		if err != nil {
@@ -45,34 +43,37 @@ func TestAnUnreadResponseKeepsItsPlace(t *testing.T) {
 	}
 	place.CloseWhenSent()
 	c.Changed(server, http.StateClosed)
-	if open, _ := c.Counts(); open != 1 {
-		t.Fatalf("%d connections are counted, want 1", open)
-	}
-	if got, err := io.ReadAll(client); len(got) != sent {
-		t.Errorf("received %d bytes, %v, want %d", len(got), err, sent)
-	}
-	testenv.Eventually(t, "the place is free", func() bool {
-		open, _ := c.Counts()
-		return open == 0
-	})
+	return client, sent
 }
 
-// Unread input has a weight, and unsent output does not outlive the connection.
-func TestStrangersQueuesInTheKernel(t *testing.T) {
-	client, server := socketPair(t)
-	const input = 2 * weightlessBytes
-	_ = server.SetDeadline(time.Now().Add(time.Minute))
-	c := NewConnections(1, func(net.Conn, bool) {
-		_, _ = io.CopyN(io.Discard, server, input) // unread input would cause a reset by itself
-	})
-	PlaceOf(c.Add(t.Context(), server)).Hold(minWeightLimit)
-	_, err := client.Write(make([]byte, input))
-	for output := make([]byte, 1<<20); err == nil; {
-		_, err = server.Write(output)
+func TestAnUnreadResponseKeepsItsPlace(t *testing.T) {
+	for _, serverStops := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := NewConnections(8, nil)
+			client, sent := closeUnread(t, c)
+			time.Sleep(4 * time.Minute) // at 1 KiB/s, the client needs longer
+			if open, _ := c.Counts(); open != 1 {
+				t.Fatalf("%d connections are counted, want 1", open)
+			}
+			if serverStops {
+				c.Close()
+			}
+			if got, err := io.ReadAll(client); len(got) != sent {
+				t.Errorf("received %d bytes, %v, want %d", len(got), err, sent)
+			}
+			c.closers.Wait()
+			if open, _ := c.Counts(); open != 0 {
+				t.Errorf("%d connections are counted at the end, want 0", open)
+			}
+		})
 	}
-	if !errors.Is(err, net.ErrClosed) {
-		t.Fatalf("the server's error = %v, want a closed connection", err)
-	}
+}
+
+func TestUnsentOutputDoesNotOutliveAReplacedStranger(t *testing.T) {
+	c := NewConnections(1, nil)
+	defer c.Close()
+	client, _ := closeUnread(t, c)
+	addActive(t, c)
 	if _, err := io.Copy(io.Discard, client); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the client's error = %v, want a reset", err)
 	}

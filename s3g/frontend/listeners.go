@@ -242,5 +242,6 @@ func (s *Server) Close() error {
 	}
 	err := closing.Wait()
 	s.listeners.Wait()
+	s.connections.Close()
 	return err
 }

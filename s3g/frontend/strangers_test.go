@@ -61,17 +61,21 @@ func connectTLS(t *testing.T, s *Server, protocols ...string) *tls.Conn {
 
 const chunkedPost = "POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n"
 
-func TestLongHeadsAreReplacedWithSlowDown(t *testing.T) {
-	s, begun := serveStrangers(t, 100)
-	var first net.Conn
-	for range 50 {
-		c := connect(t, s.HTTPAddr())
-		first = cmp.Or(first, c)
-		_, _ = io.WriteString(c, chunkedPost+"Cookie: "+strings.Repeat("a", 30_000)+"\r\n\r\n")
-		<-begun
-	}
-	if got, err := io.ReadAll(first); !bytes.Equal(got, tooManyConnections) {
-		t.Errorf("got %q, %v, want SlowDown", got, err)
+// A write that has reached its handler may be stored, and so must not get SlowDown.
+func TestLongHeadsAreReplacedWithAnAnswer(t *testing.T) {
+	for method, code := range map[string]string{"GET": "SlowDown", "POST": "ServiceUnavailable"} {
+		s, begun := serveStrangers(t, 100)
+		head := strings.Replace(chunkedPost, "POST", method, 1) + "Cookie: " + strings.Repeat("a", 30_000) + "\r\n\r\n"
+		var first net.Conn
+		for range 50 {
+			c := connect(t, s.HTTPAddr())
+			first = cmp.Or(first, c)
+			_, _ = io.WriteString(c, head)
+			<-begun
+		}
+		if got, err := io.ReadAll(first); !bytes.Contains(got, []byte("<Code>"+code+"</Code>")) {
+			t.Errorf("%s: got %q, %v, want %s", method, got, err, code)
+		}
 	}
 }
 
