@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -165,7 +166,9 @@ func (s *Set) markFolderAsOwn(disk *Disk) error {
 // writeKeysInUse writes each key file that is missing or different on a disk. It then updates the disk's backup of the
 // master keys for server-side encryption.
 func (s *Set) writeKeysInUse(disk *Disk) error {
-	for name, keyInUse := range s.keys {
+	// SSEKey sorts before SSEKeyNeeded. If a crash left only that marker, the store would refuse to start.
+	for _, name := range slices.Sorted(maps.Keys(s.keys)) {
+		keyInUse := s.keys[name]
 		keyOnDisk, exists := disk.keys[name]
 		if exists && checksum(keyOnDisk) == checksum(keyInUse) { // the checksum ignores surrounding white space
 			continue
