@@ -27,7 +27,7 @@ func TestOldBytesSurviveAnyRequests(t *testing.T) {
 	}
 }
 
-func TestOldBytesSurviveABackdatedCopyBelowErasedMarkers(t *testing.T) {
+func TestOldBytesSurviveBelowErasedMarkers(t *testing.T) {
 	m := undoMachine(t)
 	for seed := uint64(570); seed <= 584; seed++ { // the last one depends on the clock that the others leave
 		attackAndUndo(t, m, seed)
@@ -66,10 +66,11 @@ func attackAndUndo(t *testing.T, m *machine, seed uint64) {
 	plan := m.plan(r)
 	complete := !plan.Incomplete
 	m.undo(r)
-	// A plain undo neither hides the visible object nor shows a deleted one. If a backdated copy makes it choose, the
-	// command fails, and advises --exact.
+	// A plain undo neither hides the visible object nor shows a deleted one. If an erased delete marker makes it
+	// choose, the command fails, and advises --exact.
 	isBlocked := func(w *ompb.UndoWarning) bool { return w.Kind == string(undowarning.BlockedByLaterDeletion) }
-	if !r.Exact && slices.ContainsFunc(plan.Warnings, isBlocked) {
+	advisesExact := func(w *ompb.UndoWarning) bool { return w.Kind == string(undowarning.DeleteMarkerErased) }
+	if !r.Exact && slices.ContainsFunc(plan.Warnings, isBlocked) && slices.ContainsFunc(plan.Warnings, advisesExact) {
 		s.log = append(s.log, "a blocked undo")
 		r.Exact = true
 		m.undo(r)

@@ -3,6 +3,7 @@ package sh
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -12,6 +13,9 @@ import (
 // printWarnings prints each warning with its keys, and with what the user can do about it.
 func (u *undo) printWarnings(warnings undowarning.List) {
 	for _, w := range warnings {
+		if isBlockedByErasedMarker(w, warnings) {
+			continue
+		}
 		text := w.Kind.Text(u.options.By)
 		if w.Count > 0 { // Count is the number of keys; a warning about the whole bucket has none
 			text += ": " + w.First
@@ -21,6 +25,15 @@ func (u *undo) printWarnings(warnings undowarning.List) {
 		}
 		fmt.Fprintf(u.s.Out, "%s.%s\n", cli.OneLine(text), u.advice(w))
 	}
+}
+
+// isBlockedByErasedMarker reports whether w is about versions that stay away because a delete marker was erased. There
+// is then no later deletion to undo, and the warning about the marker has the right advice.
+func isBlockedByErasedMarker(w undowarning.Warning, all undowarning.List) bool {
+	coversItsKeys := func(other undowarning.Warning) bool {
+		return other.Kind == undowarning.DeleteMarkerErased && other.First == w.First && other.Count >= w.Count
+	}
+	return w.Kind == undowarning.BlockedByLaterDeletion && slices.ContainsFunc(all, coversItsKeys)
 }
 
 // printNewerObjects warns about each folder in which restored objects end up next to newer ones. It also prints a
@@ -79,7 +92,9 @@ func (u *undo) advice(w undowarning.Warning) string {
 	case undowarning.NotEmptied:
 		return " --exact empties them."
 	case undowarning.DeleteMarkerErased:
-		return "\nTo delete them again, use --exact and --at with a time before the markers were erased."
+		// For the whole bucket, --exact would also delete unrelated new objects.
+		return fmt.Sprintf("\nTo return each key to a time before its marker was erased: "+
+			"ozone undo %s/KEY --exact --at TIME", bucketPath(u.bucket))
 	case undowarning.BlockedByLaterDeletion:
 		return " If you need them, undo that deletion, and then repeat this undo."
 	case undowarning.CreatedInPeriod:
