@@ -323,3 +323,28 @@ func TestBootIn1970DoesNotStopExpiry(t *testing.T) {
 		}
 	})
 }
+
+// The log of an open store ends with a future date. Once the store is secured, a jump to that date ends no lock.
+func TestSecuringForgetsTheDatesOfOpenMode(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		cfg, _ := testConfig(t, t.TempDir())
+		wall := &wallClock{}
+		cfg.WallClock = wall.now
+		cfg.TaskInterval = time.Second
+		wall.advance(farAhead)
+		s := openServer(t, cfg)
+		ref := lockedBucket(t, s)
+		closeServer(t, s)
+
+		wall.advance(-farAhead)
+		cfg.Secure = true
+		s = openServer(t, cfg)
+		defer closeServer(t, s)
+		v := putLocked(t, s, ref, "k", time.Now().Add(testDay))
+		wall.advance(farAhead)
+		time.Sleep(5 * time.Second) // simulated
+		if err := deleteVersion(t, s, ref, v); !errors.Is(err, ozerr.KeyLocked) {
+			t.Errorf("the deletion of a locked version: got %v, want %v", err, ozerr.KeyLocked)
+		}
+	})
+}
