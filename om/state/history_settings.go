@@ -118,9 +118,9 @@ func (c *call) historyInfo(bucket *ompb.BucketInfo) *ompb.HistoryInfo {
 	cluster := c.clusterHistory()
 	history := c.history(bucket)
 	oldestReadableNs := max(
-		cluster.OldestNs,  // earlier times can no longer be translated to a raft index
-		history.OldestNs,  // earlier states lack versions that have expired
-		history.ThinnedNs, // earlier states may lack versions that were evicted to free space
+		cluster.OldestNs, // earlier times can no longer be translated to a raft index
+		c.correctedDate(history.OldestNs, history.OldestIndex),   // earlier states lack versions that have expired
+		c.correctedDate(history.ThinnedNs, history.ThinnedIndex), // earlier states may lack evicted versions
 	)
 	info := &ompb.HistoryInfo{
 		WindowNs: int64(Window(cluster, history)), DefaultWindow: history.WindowNs == nil, OldestNs: oldestReadableNs,

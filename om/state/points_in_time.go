@@ -36,6 +36,9 @@ func (c *call) notePointInTime() {
 		return
 	}
 
+	if FeatureLevel(c.tx) >= stepBackLevel {
+		c.noteClockStep(cluster, second)
+	}
 	cluster.LastSecond = second
 	cluster.LastIndex = c.index
 	table.ClusterHistory.Put(c.tx, nil, cluster)
@@ -51,27 +54,41 @@ func (c *call) newestIndex() uint64 { return max(c.index, c.tx.Index()) }
 func IndexAt(tx *table.Txn, ns int64) uint64 { return (&call{tx: tx}).indexAt(ns) }
 
 // indexAt returns the raft index of the state at the time ns, rounded down to a whole second. It returns 0 if the
-// history does not reach back that far.
+// history does not reach back that far. If the clock was set back, it errs towards an earlier state, as expiry must.
 func (c *call) indexAt(ns int64) uint64 {
 	if ns < c.clusterHistory().GetOldestNs() {
 		return 0
 	}
-	nextChange, found := c.firstChangeSince(seconds(ns))
+	index := c.stateBefore(seconds(ns), 0 /* minIndex */)
+	for _, step := range c.stepsBack() {
+		if step.ToSecond >= seconds(ns) { // the changes with future dates may be as recent as the step
+			index = min(index, step.FirstAheadIndex-1)
+		}
+	}
+	return index
+}
+
+// stateBefore returns the raft index of the state at the beginning of a second. It ignores the rows below minIndex.
+func (c *call) stateBefore(second int64, minIndex uint64) uint64 {
+	nextChange, found := c.firstChangeSince(second, minIndex)
 	if !found { // nothing has changed since then
 		return c.newestIndex()
 	}
 	return nextChange - 1
 }
 
-// firstChangeSince returns the raft index of the first change in or after the given second of Unix time.
-func (c *call) firstChangeSince(second int64) (index uint64, found bool) {
+// firstChangeSince returns the raft index of the first change in or after the given second of Unix time. It ignores
+// the rows below minIndex.
+func (c *call) firstChangeSince(second int64, minIndex uint64) (index uint64, found bool) {
 	// Only seconds in which something changed have a row, so scan forward to the nearest one.
 	const uint64Size = 8
 	for _, encodedIndex := range table.PointsInTime.Scan(c.tx, nil /* prefix */, table.U64(uint64(second))) {
 		if len(encodedIndex) != uint64Size {
 			continue // the row is damaged, and cannot be decoded
 		}
-		return binary.BigEndian.Uint64(encodedIndex), true
+		if index := binary.BigEndian.Uint64(encodedIndex); index >= minIndex {
+			return index, true
+		}
 	}
 	return 0, false
 }
@@ -98,7 +115,8 @@ func (c *call) resolve(bucket *ompb.BucketInfo, point *ompb.At) (uint64, error) 
 	if lacksVersions {
 		// The point in time is recent enough, but versions were evicted early ("thinned") to free space. ThinnedNs is
 		// the end of the resulting gap in the history.
-		completeSince := formatNS(c.history(bucket).ThinnedNs)
+		history := c.history(bucket)
+		completeSince := formatNS(c.correctedDate(history.ThinnedNs, history.ThinnedIndex))
 		return 0, ozerr.New(ozerr.HistoryExpired, "space was short, so the history of bucket %s is complete only "+
 			`from %s on; "ozone undo" brings back what is left of earlier times`, bucket.Name, completeSince)
 	}
@@ -122,7 +140,7 @@ func (c *call) checkInWindow(bucket *ompb.BucketInfo, point *ompb.At, index uint
 	dateIsTooOld := isDate && dateNs < oldestKnownNs
 	if dateIsTooOld || hasExpired(history, index) {
 		return ozerr.New(ozerr.HistoryExpired, "the history of bucket %s goes back only to %s", bucket.Name,
-			formatNS(max(oldestKnownNs, history.OldestNs)))
+			formatNS(max(oldestKnownNs, c.correctedDate(history.OldestNs, history.OldestIndex))))
 	}
 	return nil
 }
@@ -166,7 +184,8 @@ func (c *call) resolveAllowingIncomplete(bucket *ompb.BucketInfo,
 		index = min(index, requested.Index)
 	case *ompb.At_TimeNs:
 		if requested.TimeNs < cluster.OldestNs { // go back as far as possible
-			return c.indexAt(cluster.OldestNs), true, nil
+			oldest := seconds(cluster.OldestNs)
+			return c.stateBefore(oldest, c.lastStepBackUpTo(oldest)), true, nil
 		}
 		index = c.indexOfDate(cluster, requested.TimeNs)
 	}
@@ -176,7 +195,7 @@ func (c *call) resolveAllowingIncomplete(bucket *ompb.BucketInfo,
 	return index, lostToAge || lostToLackOfSpace, nil
 }
 
-// indexOfDate is like indexAt, but treats every date after the most recent change as the present.
+// indexOfDate is like indexAt, but believes the most recent setting of the clock.
 //
 // The two differ after the clock was set back. Suppose that one change is recorded at 15:00, the clock is corrected,
 // and the most recent change is recorded at 12:00. Asked for 13:00, indexAt would find the entry for 15:00, and return
@@ -185,7 +204,7 @@ func (c *call) indexOfDate(cluster *ompb.ClusterHistory, dateNs int64) uint64 {
 	if isAfterLastChange := seconds(dateNs) > cluster.LastSecond; isAfterLastChange {
 		return c.newestIndex()
 	}
-	return c.indexAt(dateNs)
+	return c.stateBefore(seconds(dateNs), c.lastStepBackUpTo(seconds(dateNs)))
 }
 
 // maxPointsInTime is the number of rows of table.PointsInTime that one request drops.
