@@ -18,16 +18,15 @@ const (
 	// stepsBackRow is the name of the row in table.Cluster with the last maxStepsBack steps, in the order of the log.
 	stepsBackRow = "clock-steps-back"
 	maxStepsBack = 100
-	// leapSeconds is a distance between two changes that a corrected clock explains better than an idle store.
-	leapSeconds = 7 * 24 * 60 * 60
+	// firstCredibleSecond begins the year 2020. An earlier date comes from a clock that has lost its power.
+	firstCredibleSecond = 1_577_836_800
 )
 
 // stepBack describes a change that has an earlier date than the one before it. The fields are stored in this order.
 type stepBack struct {
-	FromSecond, ToSecond int64
-	Index                uint64 // of that change
-	FirstAheadIndex      uint64 // of the first change whose date had reached ToSecond
-	FormerOldestNs       int64  // ClusterHistory.OldestNs before the step
+	ToSecond        int64
+	Index           uint64 // of that change
+	FirstAheadIndex uint64 // of the first change whose date had reached ToSecond
 }
 
 func (c *call) stepsBack() []stepBack {
@@ -45,29 +44,25 @@ func (c *call) putStepsBack(steps []stepBack) {
 	table.Cluster.Put(c.tx, []byte(stepsBackRow), row)
 }
 
-// noteClockStep compares the second of the current change with that of the last one. The caller stores cluster.
-func (c *call) noteClockStep(cluster *ompb.ClusterHistory, second int64) {
-	reached := max(cluster.LastSecond, seconds(cluster.OldestNs))
-	if second < reached {
-		step := stepBack{
-			FromSecond: reached, ToSecond: second, Index: c.index, FirstAheadIndex: c.index,
-			FormerOldestNs: cluster.OldestNs,
-		}
-		if index, found := c.firstChangeSince(second, c.lastStepBackUpTo(second)); found {
-			step.FirstAheadIndex = index
-		}
-		c.putStepsBack(append(c.stepsBack(), step))
-		cluster.OldestNs = min(cluster.OldestNs, second*int64(time.Second))
+// noteStepBack records a step if the second of the current change has been passed before. The caller stores cluster.
+func (c *call) noteStepBack(cluster *ompb.ClusterHistory, second int64) {
+	if second < firstCredibleSecond { // that corrects nothing
 		return
 	}
-
-	// If the date leaps to where it had been, as from 1970, the step back was the error, and the older rows are right.
-	isReversed := func(s stepBack) bool { return s.FromSecond-reached > leapSeconds && second >= s.FromSecond }
-	steps := c.stepsBack()
-	if i := slices.IndexFunc(steps, isReversed); i >= 0 {
-		cluster.OldestNs = max(cluster.OldestNs, steps[i].FormerOldestNs)
-		c.putStepsBack(steps[:i])
+	isBack := second < max(cluster.LastSecond, seconds(cluster.OldestNs))
+	if !isBack && cluster.LastSecond >= firstCredibleSecond { // after 1970, only the rows can tell
+		return
 	}
+	step := stepBack{ToSecond: second, Index: c.index, FirstAheadIndex: c.index}
+	if index, found := c.firstChangeSince(second, c.lastStepBackUpTo(second)); found {
+		step.FirstAheadIndex = index
+	} else if !isBack {
+		return
+	}
+	// An earlier step to a date that is still to come would hold up expiry until then.
+	steps := slices.DeleteFunc(c.stepsBack(), func(s stepBack) bool { return s.ToSecond > second })
+	c.putStepsBack(append(steps, step))
+	cluster.OldestNs = min(cluster.OldestNs, second*int64(time.Second))
 }
 
 // lastStepBackUpTo returns the raft index of the last step back to this second or an earlier one, or 0. The changes

@@ -73,3 +73,27 @@ func TestDatesStayRightAfterChangesIn1970(t *testing.T) {
 	m.wantKeys("bkt", at, "k 1")
 	m.wants(getAt("bkt", "k", expired), ozerr.HistoryExpired)
 }
+
+func TestDatesStayRightAfterASecondTrial(t *testing.T) {
+	m := undoMachine(t)
+	tryFutureDates(m)
+	m.put("bkt", "k", 3)
+	at := m.thisState()
+	m.now += int64(90 * 24 * time.Hour)
+	m.put("bkt", "k", 4)
+	m.wantKeys("bkt", at, "k 3")
+}
+
+func TestExpiryGoesOnAfterTwoStepsBackFromTheFuture(t *testing.T) {
+	m := undoMachine(t)
+	for i, hours := range []int64{200, -100, -100} {
+		m.now += hours * int64(time.Hour)
+		m.put("bkt", "k", uint64(i+1))
+	}
+	cutoff := m.thisState().GetTimeNs()
+	want := m.index
+	m.put("bkt", "k", 4)
+	tx, end := m.view()
+	defer end()
+	wantEqual(t, "the last index that may expire", IndexAt(tx, cutoff), want)
+}

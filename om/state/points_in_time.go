@@ -37,7 +37,7 @@ func (c *call) notePointInTime() {
 	}
 
 	if FeatureLevel(c.tx) >= stepBackLevel {
-		c.noteClockStep(cluster, second)
+		c.noteStepBack(cluster, second)
 	}
 	cluster.LastSecond = second
 	cluster.LastIndex = c.index
