@@ -52,11 +52,12 @@ type clockHistory struct {
 	offset       time.Duration // how far the machine's date is ahead of the true time
 	doubtedUntil time.Time     // by the monotonic clock: changes may still get the date from before a step back
 
-	writes       []trueWrite
-	locks        []*ompb.KeyInfo
-	promisedFrom time.Time // an exception applies to the history before this time
-	caughtUpAt   time.Time // when expiry was last seen to be on time
-	wasAhead     bool      // a change has a date in the next days, which may prolong the history
+	writes        []trueWrite
+	locks         []*ompb.KeyInfo
+	promisedFrom  time.Time // an exception applies to the history before this time
+	caughtUpAt    time.Time // when expiry was last seen to be on time
+	hasMissedTime bool      // since then
+	wasAhead      bool      // a change has a date in the next days, which may prolong the history
 }
 
 // trueWrite is an overwrite of the only key.
@@ -136,8 +137,13 @@ func (h *clockHistory) beAhead() {
 		h.work()
 	}
 	h.securesAtBoot = securesAtBoot
-	h.bootOrStep(0)
-	h.doubtedUntil = time.Now().Add(stepBackWait)
+	if h.maybe() {
+		h.boot(time.Minute, 0)
+	} else {
+		h.setClock(0)
+		h.run(0)
+		h.doubtedUntil = time.Now().Add(stepBackWait)
+	}
 	if isBelieved {
 		h.promisedFrom = h.now()
 	}
@@ -149,7 +155,11 @@ func (h *clockHistory) beBehind() {
 	if time.Now().Before(h.doubtedUntil) { // the ten minutes count from the first step back
 		h.run(stepBackWait)
 	}
-	// No sleep has one of these lengths. A step that reverses a sleep looks like a correction, and is believed at once.
+	// Until expiry has caught up with a sleep or a stop, going back looks like the correction of a jump forward.
+	if h.hasMissedTime && h.random.IntN(4) > 0 {
+		h.wantExpiryCaughtUp()
+	}
+	looksLikeCorrection := h.hasMissedTime
 	behind := h.oneOf(50*time.Minute, 19*time.Hour+30*time.Minute, 90*testDay, h.now().Sub(time.Unix(30, 0)))
 	length := h.oneOf(0, 0, 4*time.Minute, 3*time.Hour)
 	works := h.random.IntN(4) > 0
@@ -161,7 +171,7 @@ func (h *clockHistory) beBehind() {
 		}
 	}
 	h.bootOrStep(0)
-	if isBelieved := !h.cfg.Secure || length > stepBackWait; isBelieved && works {
+	if isBelieved := !h.cfg.Secure || length > stepBackWait || looksLikeCorrection; isBelieved && works {
 		h.promisedFrom = h.now()
 	}
 	if h.willBeSecured { // secure mode begins with the last date that open mode has recorded
@@ -188,6 +198,7 @@ func (h *clockHistory) setClock(offset time.Duration) {
 // miss lets time pass in which the machine does not run.
 func (h *clockHistory) miss(d time.Duration) {
 	h.slept += d
+	h.hasMissedTime = true
 	h.wall.advance(d)
 }
 
@@ -198,9 +209,6 @@ func (h *clockHistory) boot(downtime, offset time.Duration) {
 	h.cfg.Secure = h.cfg.Secure || h.securesAtBoot
 	h.note("boot, secure:", h.cfg.Secure)
 	h.start()
-	if h.writes[len(h.writes)-1].ahead {
-		h.doubtedUntil = time.Now().Add(stepBackWait)
-	}
 }
 
 func (h *clockHistory) start() {
@@ -268,6 +276,7 @@ func (h *clockHistory) wantExpiryCaughtUp() {
 	h.run(time.Hour)
 	h.run(gap/24 + time.Minute)
 	h.caughtUpAt = h.now()
+	h.hasMissedTime = false
 	h.work()
 	for _, v := range h.locks {
 		if left := h.lockLeft(v); left < -time.Minute {

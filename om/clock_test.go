@@ -348,3 +348,30 @@ func TestSecuringForgetsTheDatesOfOpenMode(t *testing.T) {
 		}
 	})
 }
+
+// The log ends in the future, but nothing has proved that date. A default retention must not count from there.
+func TestRestartBelievesACorrectedClock(t *testing.T) {
+	for _, secure := range []bool{false, true} {
+		simnet.Run(t, func(t *testing.T) {
+			cfg, _ := testConfig(t, t.TempDir())
+			wall := &wallClock{}
+			cfg.WallClock = wall.now
+			cfg.Secure = secure
+			s := openServer(t, cfg)
+			ref := lockedBucket(t, s)
+			wall.advance(farAhead)
+			putLocked(t, s, ref, "during", time.Time{})
+			closeServer(t, s)
+
+			wall.advance(-farAhead)
+			s = openServer(t, cfg)
+			defer closeServer(t, s)
+			if _, err := s.leader(testContext(t)); err != nil {
+				t.Fatal(err)
+			}
+			if ahead := time.Until(s.member.Clocks.Now().Latest); ahead > time.Minute {
+				t.Errorf("secure mode %v: new periods count from %s in the future", secure, ahead)
+			}
+		})
+	}
+}
