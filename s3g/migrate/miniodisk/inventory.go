@@ -1,10 +1,13 @@
 package miniodisk
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -32,10 +35,34 @@ func (i Inventory) Matches(earlier Inventory) bool {
 	return i.Fingerprint == earlier.Fingerprint
 }
 
-// hashDocument adds one of MinIO's own objects to a fingerprint. An unreadable object counts as absent.
+// hashDocument adds one of MinIO's JSON documents to a fingerprint. An unreadable document counts as absent. Dates are
+// left out, because scripts commonly repeat the same settings at each start of MinIO.
 func hashDocument(fingerprint io.Writer, o Object) {
-	if content, _ := o.document(); content != nil {
-		fmt.Fprintln(fingerprint, o.Key, xxhash.Sum64(content))
+	var fields map[string]json.RawMessage
+	_ = o.decodeJSON(&fields)
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if name != "updatedAt" && name != "UpdateDate" && name != "CreateDate" {
+			fmt.Fprintln(fingerprint, o.Key, name, string(fields[name]))
+		}
+	}
+}
+
+// hashBucketMetadata is like hashDocument for the settings of a bucket, including those that no import copies.
+func hashBucketMetadata(fingerprint io.Writer, o Object) {
+	stored, _ := o.document()
+	rest, isKnown := bytes.CutPrefix(stored, []byte(bucketFormat))
+	if !isKnown {
+		return
+	}
+	fmt.Fprintln(fingerprint, o.Key)
+	d := decoder{rest: rest}
+	for name := range d.fields {
+		if isDocument := strings.HasSuffix(name, "XML") || strings.HasSuffix(name, "JSON"); !isDocument {
+			continue
+		}
+		if document := d.bytes(); len(document) > 0 {
+			fmt.Fprintln(fingerprint, name, string(document))
+		}
 	}
 }
 
@@ -62,7 +89,7 @@ func (f Folder) TakeInventory(ctx context.Context, visit func(bucket string, o O
 
 	both := io.MultiWriter(fingerprint, former)
 	for _, bucket := range all.Buckets {
-		hashDocument(fingerprint, f.bucketMetadata(bucket))
+		hashBucketMetadata(fingerprint, f.bucketMetadata(bucket))
 		if settings, _ := f.BucketSettings(bucket); settings != nil {
 			fmt.Fprintln(former, bucket, settings)
 		}

@@ -12,6 +12,9 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
+// bucketFormat begins the metadata of a bucket: a format and a version.
+const bucketFormat = "\x01\x00\x01\x00"
+
 var errSealed = errors.New("MinIO has encrypted its settings with a KMS key: " + importAdvice)
 
 // document returns the content of one of MinIO's own objects, or nil if it has none.
@@ -49,7 +52,7 @@ func (f Folder) BucketSettings(bucket string) (map[string][]byte, error) {
 	if stored == nil || err != nil {
 		return nil, err
 	}
-	rest, isKnown := bytes.CutPrefix(stored, []byte{1, 0, 1, 0})
+	rest, isKnown := bytes.CutPrefix(stored, []byte(bucketFormat))
 	d := decoder{rest: rest}
 	if !isKnown {
 		d.fail("it has an unknown format")

@@ -519,3 +519,14 @@ func TestFreeingWhatIsAskedForLeavesRoomForUploads(t *testing.T) {
 		t.Errorf("no line names the hidden copy: %s", lines)
 	}
 }
+
+// A script that repeats its settings at each start of MinIO changes only their dates.
+func TestRepeatedSettingsAreNoWritesOfMinIO(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	v.must(v.start())
+	v.replaceInSetting("config/iam/users/reader/identity.json", `{"version"`, `"updatedAt":"20`, `"updatedAt":"21`)
+	v.replaceInSetting("buckets/files/.metadata.bin", "\x01\x00\x01\x00\xde",
+		"PolicyConfigUpdatedAt\xc7\x0c\x05", "PolicyConfigUpdatedAt\xc7\x0c\x05\x00\x00\x00\x01")
+	v.must(v.start())
+	v.note()
+}
