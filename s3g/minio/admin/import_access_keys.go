@@ -94,7 +94,7 @@ func (i *importer) whyKeysUnsupported(user string) string {
 	default:
 		return "its user " + user +
 			" does not exist here. If this is the administrator of MinIO, import from the running server, " +
-			"or give the administrator here the same name"
+			"or give the administrator here the same name and repeat the import"
 	}
 }
 

@@ -126,8 +126,8 @@ func TestImport(t *testing.T) {
 	want := []string{
 		"policy only-from-ldap (the condition StringNotEquals on ldap:username does not exist here, or has another meaning)",
 		"user erin (it is disabled here, because the policy only-from-ldap could not be copied)",
-		"access key LDAPKEY0123456789ABC (its user uid=dana,ou=people,dc=example,dc=com does not exist here. If this is the administrator of MinIO, import from the running server, or give the administrator here the same name)",
-		"access key ROOTKEY0123456789ABC (its user minioadmin does not exist here. If this is the administrator of MinIO, import from the running server, or give the administrator here the same name)",
+		"access key LDAPKEY0123456789ABC (its user uid=dana,ou=people,dc=example,dc=com does not exist here. If this is the administrator of MinIO, import from the running server, or give the administrator here the same name and repeat the import)",
+		"access key ROOTKEY0123456789ABC (its user minioadmin does not exist here. If this is the administrator of MinIO, import from the running server, or give the administrator here the same name and repeat the import)",
 		"policies of the group cn=ops,ou=groups,dc=example,dc=com (this group of LDAP has no equivalent here)",
 		"policies of uid=dana,ou=people,dc=example,dc=com (this user of an identity provider or LDAP has no equivalent here)",
 	}
