@@ -260,7 +260,8 @@ var keys = []Key{
 	{Name: "mini.s3g.sse.c.over.http", Kind: KindBool, Default: "true",
 		Doc: "Accept customers' encryption keys (SSE-C) on connections without TLS too. AWS refuses them there."},
 	{Name: "mini.s3g.stall.timeout", Kind: KindDuration, Default: "60s", Min: "1s", Max: "1d", Unstable: true,
-		Doc: "The connection of an S3 client is closed if it transfers nothing for this long, or less than 1 KiB/s."},
+		Doc: "The connection of an S3 client is closed if it transfers nothing for this long, or less than 1 KiB/s. " +
+			"A download over HTTP/1 gets three times as long."},
 	{Name: "mini.s3g.storage.classes", Kind: KindList, Default: "STANDARD_IA=auto,GLACIER_IR=auto",
 		Doc: "Schemes of erasure coding for objects of these storage classes, whatever their bucket has: " +
 			"none, auto, or one such as rs-4-2-1024k."},
