@@ -226,6 +226,10 @@ func TestPoliciesApplyToThePast(t *testing.T) {
 		if list := w.ok("bob", "GET /bucket?metadata=true&prefix=.snapshot/s/", ""); strings.Count(list, ">red<") != 1 {
 			t.Errorf("only one object may have metadata: %s", list)
 		}
+		list := w.ok("bob", "GET /bucket?list-type=ext-v1&prefix=.snapshot/s/", "")
+		if strings.Count(list, "</Name><Value>red</Value></Metadata>") != 1 {
+			t.Errorf("only one object may have metadata for geesefs: %s", list)
+		}
 	}
 }
 
