@@ -137,6 +137,16 @@ func (s *storyteller) assemble() {
 		return
 	}
 	upload, from := path+"?uploadId="+string(id[1]), s.rng.IntN(len(body))
+	if sharesBlocks := from%2 == 0; sharesBlocks { // each append begins a block
+		from = len(body)
+		for range 2 {
+			more := s.newBody()
+			if !s.change("PUT", source, more, "X-Amz-Write-Offset-Bytes", strconv.Itoa(len(body))).ok() {
+				return
+			}
+			body = append(body, more...)
+		}
+	}
 	if !s.change("PUT", upload+"&partNumber=1", s.newBody()).ok() {
 		return
 	}
