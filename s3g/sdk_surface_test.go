@@ -1,11 +1,15 @@
 package s3g
 
 import (
+	"bufio"
+	"encoding/xml"
 	"errors"
+	"io"
 	"io/fs"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/textproto"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -112,41 +116,102 @@ func found(pattern, text string) (groups []string) {
 	return groups
 }
 
-// serializers are the functions with which AWS's SDK writes requests, by their names without the common prefix.
-type serializers map[string]string
+// sdkRequest is a request of AWS's SDK in which every field of the input is set.
+type sdkRequest struct {
+	method   string
+	uri      string
+	header   textproto.MIMEHeader
+	elements []string // paths such as /LifecycleConfiguration/Rule/Filter
+}
 
-func readSerializers(t *testing.T) serializers {
-	text, err := os.ReadFile(filepath.Join(moduleDir(t, "github.com/aws/aws-sdk-go-v2/service/s3"), "serializers.go"))
+// readSDKRequests returns a request for each operation, from the snapshots with which the SDK tests itself.
+func readSDKRequests(t *testing.T) map[string]sdkRequest {
+	dir := moduleDir(t, "github.com/aws/aws-sdk-go-v2/service/s3")
+	// A snapshot shows only one member of a union. These unions belong to operations that are refused as a whole.
+	unions := []string{"AnalyticsFilter", "MetricsFilter", "ObjectEncryption", "SelectObjectContentEventStream"}
+	if got := found(`\ntype (\w+) interface`, readSDKFile(t, dir, "types/types.go")); !slices.Equal(got, unions) {
+		t.Errorf("the SDK has the unions %v, want %v: check the members of the new ones", got, unions)
+	}
+	requests := map[string]sdkRequest{}
+	files, _ := fs.Glob(os.DirFS(dir), "api_op_*.go") // the pattern is valid
+	for _, op := range found(`api_op_([[:alnum:]]+)\.go`, strings.Join(files, " ")) {
+		switch op {
+		case "WriteGetObjectResponse", "ListDirectoryBuckets": // these go to other hosts
+		case "SelectObjectContent": // has no snapshot
+			requests[op] = sdkRequest{method: "POST", uri: "/key?select&select-type=2"}
+		default:
+			requests[op] = parseSDKRequest(t, readSDKFile(t, dir, "request_snapshot/"+op+".request.snap"))
+		}
+	}
+	return requests
+}
+
+func readSDKFile(t *testing.T, dir, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, name))
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := serializers{}
-	for function := range strings.SplitSeq(string(text), "\nfunc ") {
-		head, _, _ := strings.Cut(function, "\n")
-		if name := found(`^(?:\(m \*)?awsRestxml_serialize(\w+)`, head); name != nil {
-			s[name[0]] = function
-		}
-	}
-	return s
+	return string(text)
 }
 
-// elements returns the paths of all elements that a function writes, such as /Rule/Filter/Prefix.
-func (s serializers) elements(function string) (paths []string) {
+// parseSDKRequest parses a snapshot: the method and URI, the headers, and the body, with empty lines between them.
+func parseSDKRequest(t *testing.T, snapshot string) sdkRequest {
+	line, rest, _ := strings.Cut(snapshot, "\n\n")
+	method, uri, _ := strings.Cut(line, " ")
+	reader := bufio.NewReader(strings.NewReader(rest))
+	header, err := textproto.NewReader(reader).ReadMIMEHeader()
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return sdkRequest{method: method, uri: uri, header: header, elements: elementPaths(t, reader)}
+}
+
+// elementPaths returns the distinct paths of the XML elements in a body. Plain text has none.
+func elementPaths(t *testing.T, body io.Reader) []string {
+	paths := map[string]bool{}
 	at := ""
-	for _, word := range found(`(Local: "\w+"|awsRestxml_serializeDocument\w+\()`, s[function][1:]) {
-		if name, ok := strings.CutPrefix(word, "Local: "); ok {
-			at = "/" + strings.Trim(name, `"`)
-			paths = append(paths, at)
-		} else if callee, ok := strings.CutPrefix(word, "awsRestxml_serialize"); ok {
-			for _, path := range s.elements(strings.TrimSuffix(callee, "(")) {
-				if last := at[max(0, strings.LastIndex(at, "/")):]; strings.HasPrefix(path+"/", last+"/") {
-					path = path[len(last):] // a list repeats the name of its members
-				}
-				paths = append(paths, at+path)
-			}
+	decoder := xml.NewDecoder(body)
+	for {
+		token, err := decoder.Token()
+		if errors.Is(err, io.EOF) {
+			return slices.Sorted(maps.Keys(paths))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		switch element := token.(type) {
+		case xml.StartElement:
+			at += "/" + element.Name.Local
+			paths[at] = true
+		case xml.EndElement:
+			at = strings.TrimSuffix(at, "/"+element.Name.Local)
 		}
 	}
-	return paths
+}
+
+// forRouting returns the request with its whole query, but only the header that selects an operation.
+func (s sdkRequest) forRouting(op string) *http.Request {
+	uri := strings.ReplaceAll(s.uri, "__VersionId__", "null")
+	if op != "ListBuckets" {
+		uri = "/bucket" + uri
+	}
+	r := httptest.NewRequest(s.method, uri, nil)
+	if s.header.Get("X-Amz-Copy-Source") != "" {
+		r.Header.Set("X-Amz-Copy-Source", "b/k")
+	}
+	return r
+}
+
+// checkSDKParams checks that a route knows each parameter of r, because some routes skip unknown ones.
+func checkSDKParams(t *testing.T, route *route, r *http.Request) {
+	t.Helper()
+	for name := range r.URL.Query() {
+		selects := name == route.subresource || name == route.with || name == "x-id"
+		if !selects && !slices.Contains(route.params, name) {
+			t.Errorf("%s: the parameter %s is ignored", route.op, name)
+		}
+	}
 }
 
 // checkElement parses a document with one path of elements, which must be known.
@@ -181,26 +246,29 @@ func checkHeader(t *testing.T, name string) {
 }
 
 func TestAllThatAWSsSDKSends(t *testing.T) {
-	g, s, operations, elements := stub(t, down{}), readSerializers(t), 0, 0
-	for function, text := range s {
-		op, uri := strings.TrimPrefix(function, "Op"), found(`SplitURI\("([^"]+)"`, text)
-		if uri == nil || op == "WriteGetObjectResponse" || op == "ListDirectoryBuckets" { // these go to other hosts
-			continue
-		}
-		operations++
-		headers := found(`locationName := "([^"]+)"`, s["OpHttpBindings"+op+"Input"])
+	g := stub(t, down{})
+	requests := readSDKRequests(t)
+	operations := len(requests)
+	elements := 0
+	for op, sent := range requests {
 		w := httptest.NewRecorder()
-		g.ServeHTTP(w, sdkRequest(op, found(`request.Method = "(\w+)"`, text)[0], uri[0], s["OpHttpBindings"+op+"Input"]))
-		if w.Code == http.StatusNotImplemented {
+		g.ServeHTTP(w, sent.forRouting(op))
+		got := w.Body.String()
+		// The refusal of a mere parameter must not exempt an operation from the other checks.
+		if w.Code == http.StatusNotImplemented && strings.Contains(got, "The operation ") {
 			continue
 		}
-		if got := w.Body.String(); got != op && got != op+"Configuration" {
+		if got != op && got != op+"Configuration" {
 			t.Errorf("%s is taken for %d %s", op, w.Code, got)
+			continue
 		}
-		for _, name := range headers {
-			checkHeader(t, name)
+		checkSDKParams(t, g.routeOf[got], sent.forRouting(op))
+		for name := range sent.header {
+			if isUserMetadata := name == "X-Amz-Meta-Key0"; !isUserMetadata {
+				checkHeader(t, name)
+			}
 		}
-		for _, path := range s.elements(function) {
+		for _, path := range sent.elements {
 			elements++
 			checkElement(t, op, path)
 		}
@@ -211,25 +279,6 @@ func TestAllThatAWSsSDKSends(t *testing.T) {
 	if elements < 200 {
 		t.Errorf("found %v elements, want at least 200: has the form of the SDK changed?", elements)
 	}
-}
-
-// sdkRequest returns the smallest request for an operation. bindings is the function that sets its parameters.
-func sdkRequest(op, method, uri, bindings string) *http.Request {
-	uri = strings.Replace(uri, "{Key+}", "key", 1)
-	if op != "ListBuckets" {
-		uri = "/bucket" + uri
-	}
-	if strings.Contains(bindings, `SetQuery("uploadId")`) {
-		uri += map[bool]string{true: "&", false: "?"}[strings.Contains(uri, "?")] + "uploadId=1"
-	}
-	if strings.Contains(bindings, `SetQuery("annotationName")`) {
-		uri += "&annotationName=label"
-	}
-	r := httptest.NewRequest(method, uri, nil)
-	if strings.Contains(bindings, `"X-Amz-Copy-Source"`) {
-		r.Header.Set("X-Amz-Copy-Source", "b/k")
-	}
-	return r
 }
 
 // fieldPaths returns the paths of the elements that encoding/xml can write for a value of type t at a path.

@@ -22,6 +22,7 @@ var unimplemented = map[string]string{
 	"Compression":                  "Objects are never compressed.",
 	"NoncurrentVersionCompression": "Objects are never compressed.",
 	"ExcludedPrefixes":             "Versioning applies to the whole bucket.",
+	"Not":                          "Select the objects by the prefix or the tags that they have.",
 	"PurgeOnDelete":                "Delete each version, or use a lifecycle rule.",
 	"ExcludeFolders":               "Versioning applies to the whole bucket.",
 }
