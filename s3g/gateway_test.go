@@ -70,6 +70,8 @@ func TestStoreDown(t *testing.T) {
 		switch {
 		case status != 503:
 			t.Errorf("%s: status = %v, want 503: %.300s", op, status, body)
+		case h.Get("X-Amz-Retry-After") != "2000":
+			t.Errorf("%s: x-amz-retry-after = %q, want 2000", op, h.Get("X-Amz-Retry-After"))
 		case h.Get("Retry-After") == "":
 			t.Errorf("%s: Retry-After is empty, want a value", op)
 		case method != "HEAD" && !strings.Contains(body, "<Code>ServiceUnavailable</Code>"):

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
@@ -90,6 +91,7 @@ func (g *gateway) serveHealth(w http.ResponseWriter, r *http.Request) bool {
 	asksToStop := checksStore && r.URL.Query().Get("maintenance") == "true"
 	switch {
 	case state.starting, storeIsDown, readOnly:
+		frontend.SetRetryAfter(w.Header())
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case asksToStop && !g.mayStop():
 		w.WriteHeader(http.StatusPreconditionFailed)

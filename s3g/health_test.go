@@ -52,6 +52,10 @@ func TestHealthOnS3Port(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		isS3Refusal := resp.StatusCode == http.StatusServiceUnavailable && addr == s.HTTPAddr()
+		if isS3Refusal && resp.Header.Get("X-Amz-Retry-After") != "2000" {
+			t.Errorf("%s: a 503 without x-amz-retry-after", path)
+		}
 		_ = resp.Body.Close()
 		return resp.StatusCode
 	}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"slices"
 	"strconv"
@@ -33,13 +32,14 @@ func failOverRounds(t *testing.T) int {
 }
 
 // TestFailOver kills the leader, then freezes it, and measures how long it takes until a
-// write is acknowledged.
+// write is acknowledged. The default retries of AWS's SDK must be enough for that write.
 func TestFailOver(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, OMs: 3})
 	s3 := s3raw.New(c.Endpoint)
 	s3.MustPut(t, "/over", nil)
+	sdk := newSDKBucket(c.Endpoint, "over")
 	for _, way := range []struct {
 		name       string
 		take, give func(*harness.Process) error
@@ -53,21 +53,13 @@ func TestFailOver(t *testing.T) {
 				quiet(t, c)
 				leader, err := c.WaitLeader(t.Context())
 				check(t, err)
-				name := fmt.Sprintf("/over/%s-%d", way.name, i)
+				name := fmt.Sprintf("%s-%d", way.name, i)
 				check(t, way.take(c.OMs[leader]))
 				began := time.Now()
-				for {
-					status, err := s3.Put(name, []byte(name))
-					if err == nil && status == http.StatusOK {
-						break
-					}
-					if time.Since(began) > s3raw.Timeout {
-						t.Fatalf("no write for %v: %d, %v", time.Since(began), status, err)
-					}
-				}
+				check(t, sdk.put(t.Context(), name, []byte(name)))
 				took = append(took, time.Since(began))
 				check(t, way.give(c.OMs[leader]))
-				s3.MustGet(t, name, []byte(name))
+				s3.MustGet(t, "/over/"+name, []byte(name))
 			}
 			slices.Sort(took)
 			p50, worst := took[len(took)/2], took[len(took)-1]

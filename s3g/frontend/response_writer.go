@@ -124,6 +124,9 @@ func (w *Writer) WriteHeader(status int) {
 
 // finishHeaders makes the last changes to the headers that the handler has set, just before they are sent.
 func (w *Writer) finishHeaders(status int) {
+	if status == http.StatusServiceUnavailable {
+		SetRetryAfter(w.Header())
+	}
 	if w.Vary != nil {
 		w.Header()["Vary"] = w.Vary
 	}

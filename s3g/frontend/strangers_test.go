@@ -73,7 +73,11 @@ func TestLongHeadsAreReplacedWithAnAnswer(t *testing.T) {
 			_, _ = io.WriteString(c, head)
 			<-begun
 		}
-		if got, err := io.ReadAll(first); !bytes.Contains(got, []byte("<Code>"+code+"</Code>")) {
+		got, err := io.ReadAll(first)
+		if !bytes.Contains(got, []byte("\r\nX-Amz-Retry-After: 2000\r\n")) {
+			t.Errorf("%s: got %q, want x-amz-retry-after", method, got)
+		}
+		if !bytes.Contains(got, []byte("<Code>"+code+"</Code>")) {
 			t.Errorf("%s: got %q, %v, want %s", method, got, err, code)
 		}
 	}

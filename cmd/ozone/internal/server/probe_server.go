@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
 
 // probeServer stands in for the gateway during a conversion: it passes the liveness probe, and answers all else with
@@ -56,6 +57,7 @@ func (p *probeServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/xml")
+	frontend.SetRetryAfter(w.Header())
 	w.WriteHeader(http.StatusServiceUnavailable)
 	_, _ = io.WriteString(w, "<Error><Code>ServiceUnavailable</Code>"+
 		"<Message>The data of MinIO are being converted. The log shows the time left.</Message></Error>")
