@@ -2,9 +2,9 @@ package om
 
 import (
 	"context"
-	"fmt"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -31,13 +31,13 @@ func (s *Server) pollKeyUses(leader *leaderState, req *ompb.CountKeyUses) *ompb.
 
 // keyNotes returns a note for the status about each encryption key, which says what still needs that key.
 func (s *Server) keyNotes(leader *leaderState) (notes []*ompb.Note) {
-	lines := s.describeKeys(leader, s.lastKnownKeyUsage(leader))
-	if omitted := len(lines) - shownKeys; omitted > 1 { // replacing a single line with the hint would save nothing
-		hint := fmt.Sprintf(`"ozone admin rewrap --dry-run" lists %d more keys.`, omitted)
-		lines = append(lines[:shownKeys], hint)
+	const kind = "encryption-key"
+	for _, line := range s.describeKeys(leader, s.lastKnownKeyUsage(leader)) {
+		notes = append(notes, &ompb.Note{Kind: kind, Text: line})
 	}
-	for _, line := range lines {
-		notes = append(notes, &ompb.Note{Kind: "encryption-key", Text: line})
+	if omitted := len(notes) - shownKeys; omitted > 1 { // replacing a single line with the hint would save nothing
+		hint := problems.Say("%q lists %d more keys.", problems.Command("ozone admin rewrap --dry-run"), omitted)
+		notes = append(notes[:shownKeys], &ompb.Note{Kind: kind, Text: hint.Text, Commands: hint.Commands})
 	}
 	return notes
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/status"
@@ -62,7 +63,7 @@ func (s *Server) adviseIfFull(t *leaderState, err error) error {
 	if measureErr != nil {
 		return err
 	}
-	advice := s.adviceForCapacity() + space.AdviceForWriters(t.lastCheck.Load().GetDeletionsStopped())
+	advice := s.adviceForCapacity().Text + space.AdviceForWriters(t.lastCheck.Load().GetDeletionsStopped())
 	mayReturn := func(n *ompb.NodeInfo) bool {
 		isGivenUp := n.State() == ompb.Decommissioning || n.State() == ompb.Decommissioned
 		return !isGivenUp && n.Node.Id != ompb.BackupNode && status.IsAbsent(s.view.Status(n.Node.Id))
@@ -76,13 +77,13 @@ func (s *Server) adviseIfFull(t *leaderState, err error) error {
 }
 
 // adviceForCapacity precedes the advice for a lack of space. Larger disks do not help a store that a setting limits.
-func (s *Server) adviceForCapacity() string {
+func (s *Server) adviceForCapacity() problems.Advice {
 	if s.cfg.DiskLimit == nil {
-		return ""
+		return problems.Advice{}
 	}
 	if s.cfg.IsComposeService {
-		return "If the disk has more space, raise mini.disk.capacity (MINI_OZONE_CAPACITY in the .env of ozones3), " +
-			`and run "docker-compose up -d". `
+		return problems.Say("If the disk has more space, raise mini.disk.capacity (MINI_OZONE_CAPACITY in the "+
+			".env of ozones3), and run %q. ", problems.Command("docker-compose up -d"))
 	}
-	return "If the disk has more space than mini.disk.capacity allows, raise that setting. "
+	return problems.Say("If the disk has more space than mini.disk.capacity allows, raise that setting. ")
 }

@@ -112,8 +112,8 @@ func (s *Server) encryptionProblems() (all []problems.Found) {
 	if missing := s.gateway.encryption.MissingKeys(); len(missing) > 0 {
 		p := problems.Found{Kind: problems.EncryptionKeysMissing}
 		if s.cfg.KMS != nil {
-			p.AdviceBefore = "Check that Vault is unsealed, has these keys, and accepts the gateway's token. " +
-				"For keys that are not kept in Vault, do the following."
+			p.AdviceBefore = problems.Say("Check that Vault is unsealed, has these keys, and accepts the " +
+				"gateway's token. For keys that are not kept in Vault, do the following.")
 		}
 		for _, id := range missing {
 			item := fmt.Sprintf("key %s on %s", id, s.name())

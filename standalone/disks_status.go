@@ -261,41 +261,42 @@ func lostDisksProblem(status disks.Status, allDisks []*ompb.StoreDisk, lostLines
 	if len(lostLines) > status.ToleratedLosses {
 		return problems.Found{Kind: problems.TooManyDisksLost, Items: lostLines, Hosts: lostPaths}
 	}
-	extraAdvice := adviceForReadOnlyMirror(status) // "" unless one of only two disks has turned read-only
+	extraAdvice := adviceForReadOnlyMirror(status) // empty unless one of only two disks has turned read-only
 	return problems.Found{Kind: problems.DisksLost, Items: lostLines, Hosts: lostPaths, AdviceAfter: extraAdvice}
 }
 
 // adviceForReadOnlyMirror tells the operator how to swap the bad disk when a store has two mirrored disks and one has
-// turned read-only. In any other situation it returns "".
-func adviceForReadOnlyMirror(status disks.Status) string {
+// turned read-only. In any other situation it returns no advice.
+func adviceForReadOnlyMirror(status disks.Status) problems.Advice {
 	isUnusedFolder := func(disk disks.Info) bool { return disk.ID == "" }
 	memberDisks := slices.DeleteFunc(slices.Clone(status.Disks), isUnusedFolder)
 	isMirror := len(memberDisks) == 2 && status.ToleratedLosses == 1
 	isReadOnly := func(disk disks.Info) bool { return errors.Is(disk.Trouble, syscall.EROFS) }
 	if !isMirror || !slices.ContainsFunc(memberDisks, isReadOnly) {
-		return ""
+		return problems.Advice{}
 	}
 
 	// The advice involves a restart with only the good disk. That works only if the store has already switched to
 	// writing to that disk alone. If writes are blocked, it has not.
 	if writesAreBlocked := status.Stuck != nil; writesAreBlocked {
-		return ""
+		return problems.Advice{}
 	}
-	return "A read-only disk cannot be unmounted while the server reads it. Without a free drive bay, wait " +
-		`until "ozone admin ok-to-stop OLD" answers yes, stop the server, mount an empty disk at the same path, and ` +
-		`start the server. Keep the old disk until "ozone admin status --check" succeeds.`
+	return problems.Say("A read-only disk cannot be unmounted while the server reads it. Without a free drive "+
+		"bay, wait until %q answers yes, stop the server, mount an empty disk at the same path, and start the "+
+		"server. Keep the old disk until %q succeeds.", problems.Command("ozone admin ok-to-stop OLD"),
+		problems.Command("ozone admin status --check"))
 }
 
 // adviceForFullDisks tells the operator how to get om running again if all working disks are too full for it.
-// Otherwise it returns "".
-func (s *diskStore) adviceForFullDisks(status disks.Status) string {
+// Otherwise it returns no advice.
+func (s *diskStore) adviceForFullDisks(status disks.Status) problems.Advice {
 	isUnusable := func(disk disks.Info) bool { return disk.Trouble != nil }
 	working := slices.DeleteFunc(slices.Clone(status.Disks), isUnusable)
 
 	hasSpaceForOM := func(disk disks.Info) bool { return disk.Free >= s.c.omReserve(disk.Capacity) }
 	if len(working) == 0 || slices.ContainsFunc(working, hasSpaceForOM) {
-		return "" // lack of space is not the problem
+		return problems.Advice{} // lack of space is not the problem
 	}
-	return "Free space on the disks, which are all full, but delete no files of the store. " +
-		"The metadata server then starts by itself."
+	return problems.Say("Free space on the disks, which are all full, but delete no files of the store. " +
+		"The metadata server then starts by itself.")
 }

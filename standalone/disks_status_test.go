@@ -42,7 +42,7 @@ func TestOnlyAReadOnlyMirrorGetsTheAdviceToStopAndSwap(t *testing.T) {
 	for trouble, want := range map[error]bool{syscall.EROFS: true, syscall.EIO: false} {
 		now := disks.Status{ToleratedLosses: 1,
 			Disks: []disks.Info{{Member: disks.Member{ID: "1"}, Trouble: trouble}, {Member: disks.Member{ID: "2"}}}}
-		if got := adviceForReadOnlyMirror(now); (got != "") != want {
+		if got := adviceForReadOnlyMirror(now); (got.Text != "") != want {
 			t.Errorf("%v: %q", trouble, got)
 		}
 	}

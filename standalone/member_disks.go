@@ -99,7 +99,7 @@ func (m *clusterMember) localDiskProblems(status disks.Status, nodes []client.No
 
 // withHostName adds the name of this machine to a problem of its disks.
 func (m *clusterMember) withHostName(found problems.Found) problems.Found {
-	found.AdviceBefore = "On the machine with the folder: " + found.AdviceBefore
+	found.AdviceBefore = problems.Say("On the machine with the folder: %s", found.AdviceBefore)
 	found.Hosts = []string{m.Self.Host}
 	found.Items = slices.Clone(found.Items)
 	for i, item := range found.Items {

@@ -1,14 +1,17 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // markupName would become an element if a page took it for HTML.
@@ -87,8 +90,9 @@ func TestAdviceOnFirstPage(t *testing.T) {
 				Kind: 'full', Error: true, Title: 'The store is full', Meaning: 'Uploads fail.',
 				Items: Array(20).fill(` + quote(markupName) + `),
 				Action: 'If no undo needs them, "ozone sh bucket purge-history --all" erases them. ' +
-					'Run "docker-compose up -d". Look at "ozone x; reboot". ' +
+					'Run "docker-compose up -d". Look at "ozone x; reboot" and "ozone smuggled". ' +
 					'Stop the server and run: ozone admin disk recover',
+				Commands: ['ozone sh bucket purge-history --all', 'docker-compose up -d', 'ozone admin disk recover'],
 			}];
 			return answer;
 		}`)
@@ -110,4 +114,21 @@ func TestAdviceOnFirstPage(t *testing.T) {
 	b.execute("window.fetch = () => new Promise(() => {})")
 	b.click("Overview")
 	b.sees("Waiting for the store")
+}
+
+// consoleCommands follows commands from the server that reports a problem to the page.
+func consoleCommands(t *testing.T, ctx context.Context) {
+	c := ozonetest.Start(t, ozonetest.Set("mini.s3g.console.command.prefix", "docker-compose exec om"))
+	const hostile = `/mnt/a; reboot "ozone smuggled"`
+	check(t, standalone.ClientOf(c).ReportProblems(t.Context(), "test", []problems.Found{
+		{Kind: problems.ReadOnly, Arguments: []string{hostile}},
+		{Kind: problems.MassChange, Items: []string{"photos"}},
+		{Kind: problems.HTTPSLost},
+	}))
+	b := newTab(t, ctx)
+	b.open(c.Endpoint() + "/_console/?page=overview")
+	b.sees("ozone admin disk recover " + hostile)
+	b.waits("Array.from(document.querySelectorAll('.finding pre'), e => e.innerText).join() === %s",
+		"docker-compose exec om ozone undo BUCKET,docker-compose exec om ozone admin forget-https")
+	b.shot("overview-commands")
 }

@@ -112,6 +112,8 @@ type SpaceSample struct {
 type Note struct {
 	Kind string `json:"kind"` // such as "limited-by-disk"; unlike the text, it is the same in every release
 	Text string `json:"text"`
+	// Commands are as in Problem.
+	Commands []string `json:"commands,omitempty"`
 }
 
 // Problem is something that needs the operator's attention.
@@ -127,6 +129,8 @@ type Problem struct {
 	// Cause is the kind of the earlier problem in the list from which this one follows. Only the advice of a problem
 	// without a cause is shown.
 	Cause string
+	// Commands are those in Action that are safe to paste into a shell, in their order.
+	Commands []string
 }
 
 // Is reports whether the problem is of a kind.
@@ -134,21 +138,23 @@ func (p Problem) Is(kind problems.Kind) bool { return p.Kind == string(kind) }
 
 func problemFrom(p *ompb.Problem) Problem {
 	return Problem{
-		Kind:    p.Kind,
-		Count:   p.Count,
-		Error:   p.Severity == problems.Error,
-		Title:   p.Title,
-		Meaning: p.Meaning,
-		Action:  p.Action,
-		Items:   p.Items,
-		Hosts:   p.Hosts,
-		Cause:   p.Cause,
+		Kind:     p.Kind,
+		Count:    p.Count,
+		Error:    p.Severity == problems.Error,
+		Title:    p.Title,
+		Meaning:  p.Meaning,
+		Action:   p.Action,
+		Commands: p.Commands,
+		Items:    p.Items,
+		Hosts:    p.Hosts,
+		Cause:    p.Cause,
 	}
 }
 
 // ReportNote is ReportProblems for something that needs no action.
 func (c *Client) ReportNote(ctx context.Context, source string, note Note) error {
-	op := &ompb.ReportProblems{Source: source, Notes: []*ompb.Note{{Kind: note.Kind, Text: note.Text}}}
+	notes := []*ompb.Note{{Kind: note.Kind, Text: note.Text, Commands: note.Commands}}
+	op := &ompb.ReportProblems{Source: source, Notes: notes}
 	_, err := c.submit(ctx, ompb.New(op))
 	return err
 }
@@ -195,7 +201,7 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 			CapacityBytes: d.CapacityBytes, UsedBytes: d.UsedBytes, FreeBytes: d.FreeBytes, Journal: d.Journal})
 	}
 	for _, n := range s.GetNotes() {
-		out.Notes = append(out.Notes, Note{n.Kind, n.Text})
+		out.Notes = append(out.Notes, Note{n.Kind, n.Text, n.Commands})
 	}
 	for _, j := range s.GetJobs() {
 		out.Jobs = append(out.Jobs, jobStatusFrom(j))

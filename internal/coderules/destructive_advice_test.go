@@ -3,6 +3,7 @@ package coderules
 import (
 	"go/ast"
 	"go/token"
+	"go/types"
 	"regexp"
 	"strconv"
 	"strings"
@@ -50,7 +51,7 @@ func TestDestructiveAdviceNamesTheLoss(t *testing.T) {
 	}
 }
 
-// joinedLiterals returns the text of a string literal, or of those in a concatenation.
+// joinedLiterals returns the text of a string literal, or of those in a concatenation or in advice with its commands.
 func joinedLiterals(n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.BasicLit:
@@ -58,6 +59,18 @@ func joinedLiterals(n ast.Node) string {
 		return text
 	case *ast.BinaryExpr:
 		return joinedLiterals(n.X) + joinedLiterals(n.Y)
+	case *ast.CallExpr:
+		switch strings.TrimPrefix(types.ExprString(n.Fun), "problems.") {
+		case "Say", "Command":
+			var text strings.Builder
+			for _, arg := range n.Args {
+				text.WriteString(joinedLiterals(arg))
+			}
+			return text.String()
+		}
+		if method, ok := n.Fun.(*ast.SelectorExpr); ok && method.Sel.Name == "WithFlags" {
+			return joinedLiterals(method.X)
+		}
 	}
 	return ""
 }

@@ -28,13 +28,13 @@ type Entry struct {
 	Counts  string
 	Title   string
 	Meaning string
-	Advice  string
+	Advice  Advice
 	// Causes are the kinds that explain this one, the most likely first. See Arrange.
 	Causes []Kind
 
 	// The owner of one server with several disks handles disks, and cannot start or add a datanode. These fields
 	// replace Advice and Counts there, if they are set.
-	AdviceForOneServer string
+	AdviceForOneServer Advice
 	CountsOnOneServer  string
 }
 

@@ -25,9 +25,10 @@ type Found struct {
 	OneServer bool // the store is one server with several disks
 
 	// These sentences add the figures, names and commands of this store to the words of the catalogue.
-	Detail       string // follows the meaning
-	AdviceBefore string // precedes the advice
-	AdviceAfter  string // follows the advice
+	Detail       string   // follows the meaning
+	AdviceBefore Advice   // precedes the advice
+	AdviceAfter  Advice   // follows the advice
+	Arguments    []string // complete the command with which the advice ends
 }
 
 // Add records an affected thing, and its machine.
@@ -51,12 +52,14 @@ func (f Found) Problem() *ompb.Problem {
 	if f.More { // the count, with which the title begins, is only a lower bound
 		title = "More than " + title
 	}
+	advice := entry.Advice.withNames(f.Arguments)
 	return &ompb.Problem{
 		Kind:     string(f.Kind),
 		Severity: entry.Severity,
 		Title:    title,
 		Meaning:  sentences(entry.Meaning, f.Detail),
-		Action:   sentences(f.AdviceBefore, entry.Advice, f.AdviceAfter),
+		Action:   sentences(f.AdviceBefore.Text, advice.Text, f.AdviceAfter.Text),
+		Commands: slices.Concat(f.AdviceBefore.Commands, advice.Commands, f.AdviceAfter.Commands),
 		Items:    abridged(f.Items),
 		Count:    count,
 		Hosts:    f.Hosts,
@@ -66,7 +69,9 @@ func (f Found) Problem() *ompb.Problem {
 // wordedForOneServer returns the entry with its alternative texts for a store that is a single server, where it has
 // such texts.
 func (e Entry) wordedForOneServer() Entry {
-	e.Advice = cmp.Or(e.AdviceForOneServer, e.Advice)
+	if e.AdviceForOneServer.Text != "" {
+		e.Advice = e.AdviceForOneServer
+	}
 	e.Counts = cmp.Or(e.CountsOnOneServer, e.Counts) // the noun in the title, such as "disk" instead of "datanode"
 	return e
 }

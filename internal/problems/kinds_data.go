@@ -26,71 +26,71 @@ var dataEntries = [...]Entry{{
 	Title:    "The status is unknown",
 	Meaning: "This metadata server gets no status from a leader. Without a leader, nothing can be read or " +
 		"written.",
-	Advice: "Start the other metadata servers. More than half of them must run.",
+	Advice: Say("Start the other metadata servers. More than half of them must run."),
 }, {
 	Kind:     MetadataNotFollowed,
 	Severity: Error,
 	Title:    "The datanodes do not follow this metadata",
 	Meaning:  "The metadata server that gave this status serves no clients.",
-	Advice:   "See docs/guides/metadata-recovery.md.",
+	Advice:   Say("See docs/guides/metadata-recovery.md."),
 }, {
 	Kind:     JournalDamaged,
 	Severity: Error,
 	Title:    "The copies of the metadata are incomplete",
 	Meaning: "A file of the journal is deleted or damaged on all disks. It is being written again from the " +
 		"metadata database.",
-	Advice: "Wait, and do not stop the server: it may not start again. If this lasts, the log of the server " +
-		"says why.",
+	Advice: Say("Wait, and do not stop the server: it may not start again. If this lasts, the log of the server " +
+		"says why."),
 }, {
 	Kind:     MetadataLogMissing,
 	Severity: Error,
 	Title:    "The log of the metadata server was deleted or moved",
 	Meaning:  "Changes are refused, because the next start would not find them.",
-	Advice: "Do not stop the server yet. Move the folder back, replacing any new folder of that name. If the " +
-		`folder is lost, first run "ozone admin om backup FOLDER". Then stop the server, move the metadata ` +
-		`server's folder aside, restore the backup with "ozone admin om restore", and copy back any files *.key. ` +
-		"A store with one folder keeps a spare of secret.key as secret.key.copy.",
+	Advice: Say("Do not stop the server yet. Move the folder back, replacing any new folder of that name. If the "+
+		"folder is lost, first run %q. Then stop the server, move the metadata server's folder aside, restore the "+
+		"backup with %q, and copy back any files *.key. A store with one folder keeps a spare of secret.key as "+
+		"secret.key.copy.", Command("ozone admin om backup FOLDER"), Command("ozone admin om restore")),
 }, {
 	Kind:     BackupUnreadable,
 	Severity: Error,
 	Title:    "The backup cannot be read",
 	Meaning:  "The store is being restored, and objects that are not on its disks yet cannot be read.",
-	Advice:   "Remove the cause. The restore then goes on by itself.",
+	Advice:   Say("Remove the cause. The restore then goes on by itself."),
 }, {
 	Kind:     ObjectsUnreadable,
 	Severity: Error,
 	Counts:   "object",
 	Title:    "cannot be read",
 	Meaning:  "The disks in reach do not have all of their data.",
-	Advice: "If a disk was taken away, bring it back. Restore the objects from a copy, or delete them, only " +
-		"if their disks are lost: either step replaces or removes what those disks have. " +
-		`"ozone admin container report" lists all of the objects.`,
+	Advice: Say("If a disk was taken away, bring it back. Restore the objects from a copy, or delete them, only "+
+		"if their disks are lost: either step replaces or removes what those disks have. %q lists all of the "+
+		"objects.", Command("ozone admin container report")),
 }, {
 	Kind:     HistoryUnreadable,
 	Severity: Error,
 	Title:    "Data in the undo history, in snapshots or in unfinished uploads cannot be read",
 	Meaning: "The disks in reach do not have all data of an earlier version or a part of these keys. Their " +
 		"other versions may be intact.",
-	Advice: "If a disk is missing, bring it back. Otherwise this message ends when the lost versions leave " +
-		"the undo window and the snapshots, or their uploads are aborted. A purge ends it sooner, but also " +
-		`erases all intact history under the prefix: read docs/guides/check.md first. "ozone admin container ` +
-		`report" lists all affected keys.`,
+	Advice: Say("If a disk is missing, bring it back. Otherwise this message ends when the lost versions leave "+
+		"the undo window and the snapshots, or their uploads are aborted. A purge ends it sooner, but also erases "+
+		"all intact history under the prefix: read docs/guides/check.md first. %q lists all affected keys.",
+		Command("ozone admin container report")),
 }, {
 	Kind:     ContainersUnreadable,
 	Severity: Error,
 	Counts:   "container",
 	Title:    "without a good copy in reach",
 	Meaning:  "Some objects cannot be read, because too few of their copies or shards are available.",
-	Advice:   `"ozone admin container report" shows which containers are affected.`,
+	Advice:   Say("%q shows which containers are affected.", Command("ozone admin container report")),
 	Causes:   lostHardware(),
 }, {
 	Kind:     EncryptionKeysMissing,
 	Severity: Error,
 	Title:    "Keys of encrypted objects are missing",
 	Meaning:  "Objects that are encrypted with these keys cannot be read or written.",
-	Advice: "Find a copy of the old key file, such as sse.key.removed-* in the data folder, and add its lines " +
+	Advice: Say("Find a copy of the old key file, such as sse.key.removed-* in the data folder, and add its lines " +
 		"below those of the present one (sse.key in each data folder, or ozone.s3g.sse.key.file). Then restart " +
-		"the gateways.",
+		"the gateways."),
 }, {
 	Kind:     MetadataContradiction,
 	Severity: Error,
@@ -98,34 +98,36 @@ var dataEntries = [...]Entry{{
 	Title:    "about which the metadata contradicts itself",
 	Meaning: "The metadata server's records disagree about whether objects use these blocks, so the blocks are " +
 		"kept and can still be read. The cause is a bug or damaged metadata.",
-	Advice: `Keep the present backups of the metadata, run "ozone admin check", and report this as a bug, ` +
-		"with the list of the blocks.",
+	Advice: Say("Keep the present backups of the metadata, run %q, and report this as a bug, with the list of the "+
+		"blocks.", Command("ozone admin check")),
 }, {
 	Kind:     OMsDiffer,
 	Severity: Error,
 	Title:    "The metadata servers have different metadata",
 	Meaning: "They have applied the same changes, but their rows differ from the leader's. Some answers may be " +
 		"wrong.",
-	Advice: "Start all metadata servers. One that differs from the quorum exits, and gets the metadata of the " +
-		"others at its next start.",
+	Advice: Say("Start all metadata servers. One that differs from the quorum exits, and gets the metadata of the " +
+		"others at its next start."),
 }, {
 	Kind:     CheckFailed,
 	Severity: Error,
 	Title:    "The last check of the store failed",
 	Meaning:  "The check has found data without a good copy, or a contradiction.",
-	Advice:   `"ozone admin check" names the affected objects, and docs/guides/check.md says what to do.`,
+	Advice: Say("%q names the affected objects, and docs/guides/check.md says what to do.",
+		Command("ozone admin check")),
 }, {
 	Kind:     EncryptionKeyFileChanged,
 	Severity: Warning,
 	Title:    "A key file is unreadable, or lacks an encryption key that is in use",
 	Meaning:  "After a restart, objects that were encrypted with that key could not be read.",
-	Advice: "Put your copy of the file back. If you have retired the key on purpose, restart the gateway. If " +
-		"you have no copy, download the encrypted objects before the gateway stops.",
+	Advice: Say("Put your copy of the file back. If you have retired the key on purpose, restart the gateway. If " +
+		"you have no copy, download the encrypted objects before the gateway stops."),
 }, {
 	Kind:     SecretKeyFileChanged,
 	Severity: Warning,
 	Title:    "The file secret.key is unreadable, or lacks a key that is in use",
 	Meaning:  "The secrets of users are encrypted with that key, so the next start may be refused.",
-	Advice: "Put your copy of the file back. If you have retired the key on purpose, restart the server. If " +
-		`you have no copy, run "ozone admin check --read-data" before the server stops: it saves the key.`,
+	Advice: Say("Put your copy of the file back. If you have retired the key on purpose, restart the server. If "+
+		"you have no copy, run %q before the server stops: it saves the key.",
+		Command("ozone admin check --read-data")),
 }}

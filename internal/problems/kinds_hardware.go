@@ -38,41 +38,42 @@ var hardwareEntries = [...]Entry{{
 	Title:    "lost",
 	Meaning: "That is more than the store is laid out for, so these disks may have the only copies of some " +
 		"objects.",
-	Advice: "Keep these disks, and do not erase them. Mount them again, if necessary after a repair of the " +
-		`file system. Those that are read-only are still read: "ozone admin disk replace OLD NEW" saves their ` +
-		"data.",
+	Advice: Say("Keep these disks, and do not erase them. Mount them again, if necessary after a repair of the "+
+		"file system. Those that are read-only are still read: %q saves their data.",
+		Command("ozone admin disk replace OLD NEW")),
 }, {
 	Kind:     ReadOnly,
 	Severity: Error,
 	Title:    "The store is read-only",
 	Meaning:  "Changes would not be safe.",
-	Advice: "Mount the lost disks again, or free space on full ones; writing then goes on by itself. If the " +
-		"disks are lost for good, stop the server and run: ozone admin disk recover",
+	Advice: Say("Mount the lost disks again, or free space on full ones; writing then goes on by itself. If the "+
+		"disks are lost for good, stop the server and run: %s", Command("ozone admin disk recover")),
 	Causes: []Kind{MetadataDiskFull},
 }, {
 	Kind:     MetadataUnavailable,
 	Severity: Error,
 	Title:    "The metadata is not available",
 	Meaning:  "Requests fail for now.",
-	Advice: "Wait: a metadata server that fails is restarted, on another disk if necessary, and the log has " +
+	Advice: Say("Wait: a metadata server that fails is restarted, on another disk if necessary, and the log has " +
 		"the details. If it has not answered for minutes, restart the server, unless other advice says not to " +
-		"stop it.",
+		"stop it."),
 }, {
 	Kind:     DisksLost,
 	Severity: Warning,
 	Counts:   "disk",
 	Title:    "lost",
 	Meaning:  "The store uses the other disks, and fewer of them may fail.",
-	Advice: `Mount the disk again, or an empty one in its place: it is used within seconds. To use another ` +
-		`folder, run "ozone admin disk replace OLD NEW". To go on with fewer disks, run "ozone admin disk remove OLD".`,
+	Advice: Say("Mount the disk again, or an empty one in its place: it is used within seconds. To use another "+
+		"folder, run %q. To go on with fewer disks, run %q.", Command("ozone admin disk replace OLD NEW"),
+		Command("ozone admin disk remove OLD")),
 }, {
 	Kind:     DisksRebuilding,
 	Severity: Warning,
 	Counts:   "disk",
 	Title:    "being rebuilt",
 	Meaning:  "The data of the disk that was there before are not rebuilt yet, so fewer disks may fail.",
-	Advice: `Wait before you swap another disk, and keep the old one: "ozone admin disk add" takes it back ` +
-		"with its data. If a disk lacks space, free that space or add a disk.",
+	Advice: Say("Wait before you swap another disk, and keep the old one: %q takes it back with its data. If a "+
+		"disk lacks space, free that space or add a disk.", Command("ozone admin disk add")),
 }, {
 	Kind:     MachinesDown,
 	Severity: Warning,
@@ -80,8 +81,8 @@ var hardwareEntries = [...]Entry{{
 	Title:    "down",
 	Meaning: "No disk of these machines reports. By itself, the store makes their copies again only on machines " +
 		"that have none yet.",
-	Advice: `Start the machine and its server, or replace it. If it will stay away, "ozone admin datanode ` +
-		`decommission HOST" has its data rebuilt on machines that hold them already.`,
+	Advice: Say("Start the machine and its server, or replace it. If it will stay away, %q has its data rebuilt "+
+		"on machines that hold them already.", Command("ozone admin datanode decommission HOST")),
 	Causes: []Kind{TooManyDisksLost, DisksLost},
 }, {
 	Kind:     DisksFailed,
@@ -89,8 +90,8 @@ var hardwareEntries = [...]Entry{{
 	Counts:   "disk",
 	Title:    "failed",
 	Meaning:  "The contents are copied from other datanodes to other disks.",
-	Advice: "Repair or replace the disks, and then restart their datanodes. The log of the datanode has the " +
-		"details.",
+	Advice: Say("Repair or replace the disks, and then restart their datanodes. The log of the datanode has the " +
+		"details."),
 	Causes: []Kind{TooManyDisksLost, DisksLost, DisksRebuilding},
 }, {
 	Kind:     DisksUnresponsive,
@@ -98,7 +99,7 @@ var hardwareEntries = [...]Entry{{
 	Counts:   "disk",
 	Title:    "not responding",
 	Meaning:  "Nothing new is stored there. The datanode has not declared a failure yet.",
-	Advice:   "Check that the disks work and are mounted.",
+	Advice:   Say("Check that the disks work and are mounted."),
 	Causes:   []Kind{TooManyDisksLost, DisksLost, MachinesDown},
 }, {
 	Kind:     DatanodesDown,
@@ -107,9 +108,9 @@ var hardwareEntries = [...]Entry{{
 	Title:    "down",
 	Meaning: "Their copies are out of reach. After some minutes, they are made again from others, if there are " +
 		"any.",
-	Advice: "Start them again. If a disk or machine was replaced, wait until its data has been copied, and " +
-		`run "ozone admin datanode forget ID". Without that command, the old datanode is listed for a week by ` +
-		"default.",
+	Advice: Say("Start them again. If a disk or machine was replaced, wait until its data has been copied, and "+
+		"run %q. Without that command, the old datanode is listed for a week by default.",
+		Command("ozone admin datanode forget ID")),
 	Causes: []Kind{TooManyDisksLost, DisksLost, DisksRebuilding, MachinesDown, DisksFailed},
 }, {
 	Kind:     DatanodesSilent,
@@ -117,12 +118,12 @@ var hardwareEntries = [...]Entry{{
 	Counts:   "datanode",
 	Title:    "not answering",
 	Meaning:  "These have not answered the metadata server just now, or cannot use a disk.",
-	Advice:   "If it lasts, check their disks, and that the metadata server can reach their data ports.",
+	Advice:   Say("If it lasts, check their disks, and that the metadata server can reach their data ports."),
 	Causes: []Kind{
 		TooManyDisksLost, DisksLost, DisksRebuilding, DisksFailed, DisksUnresponsive, DatanodesDown,
 	},
 
-	AdviceForOneServer: "If it lasts, check these disks.",
+	AdviceForOneServer: Say("If it lasts, check these disks."),
 	CountsOnOneServer:  "disk",
 }, {
 	Kind:     OMsDown,
@@ -130,36 +131,36 @@ var hardwareEntries = [...]Entry{{
 	Counts:   "metadata server",
 	Title:    "down",
 	Meaning:  "The cluster needs more than half of its metadata servers.",
-	Advice: "Start every metadata server again. If its machine runs, its log says what is wrong. One with an " +
-		"empty directory copies the metadata from the others.",
+	Advice: Say("Start every metadata server again. If its machine runs, its log says what is wrong. One with an " +
+		"empty directory copies the metadata from the others."),
 	Causes: lostHardware(DisksSlow),
 }, {
 	Kind:     OMsBehind,
 	Severity: Warning,
 	Title:    "A metadata server has not caught up",
 	Meaning:  "It has no vote yet, or does not follow the leader closely, so fewer metadata servers may fail.",
-	Advice: `Wait, and ask "ozone admin ok-to-stop" before you take anything away. If it lasts, see "ozone ` +
-		`admin om roles" and the logs of the metadata servers.`,
+	Advice: Say("Wait, and ask %q before you take anything away. If it lasts, see %q and the logs of the metadata "+
+		"servers.", Command("ozone admin ok-to-stop"), Command("ozone admin om roles")),
 	Causes: []Kind{TooManyDisksLost, DisksLost, DisksFailed, DisksUnresponsive, DatanodesSilent},
 }, {
 	Kind:     SafeMode,
 	Severity: Error,
 	Title:    "New objects cannot be stored",
 	Meaning:  "Too few disks or machines can accept data, so the store is in safe mode.",
-	Advice: `Start datanodes, or add new ones. "ozone admin datanode recommission HOST" puts a machine back ` +
-		"into service.",
+	Advice: Say("Start datanodes, or add new ones. %q puts a machine back into service.",
+		Command("ozone admin datanode recommission HOST")),
 	Causes: lostHardware(),
 
-	AdviceForOneServer: "Mount or replace lost disks, or add new ones.",
+	AdviceForOneServer: Say("Mount or replace lost disks, or add new ones."),
 }, {
 	Kind:     WritesDegraded,
 	Severity: Warning,
 	Title:    "New objects get too few copies",
 	Meaning:  "The missing copies are made when enough disks can accept data.",
-	Advice:   "Start datanodes, or add new ones.",
+	Advice:   Say("Start datanodes, or add new ones."),
 	Causes:   lostHardware(),
 
-	AdviceForOneServer: "Mount or replace lost disks, or add new ones.",
+	AdviceForOneServer: Say("Mount or replace lost disks, or add new ones."),
 }, {
 	Kind:     NoSpareDisk,
 	Severity: Warning,
@@ -167,39 +168,39 @@ var hardwareEntries = [...]Entry{{
 	Title:    "without a spare disk",
 	Meaning: "Each copy or shard needs a disk of its own. Repairs, removals and conversions to the scheme of a " +
 		"bucket wait for a disk with free space.",
-	Advice: "If a disk has failed, replace the disk. Otherwise free space, or add a disk, on a machine and in " +
-		`a rack with few shards. To go on with fewer, choose a smaller scheme; auto does so after "ozone admin ` +
-		`datanode decommission".`,
+	Advice: Say("If a disk has failed, replace the disk. Otherwise free space, or add a disk, on a machine and in "+
+		"a rack with few shards. To go on with fewer, choose a smaller scheme; auto does so after %q.",
+		Command("ozone admin datanode decommission")),
 	Causes: lostHardware(DisksLeaving),
 
-	AdviceForOneServer: "If a disk has failed, replace the disk. Otherwise free space, or add a disk. To go on " +
-		`with fewer, choose a smaller scheme; auto does so after "ozone admin disk remove".`,
+	AdviceForOneServer: Say("If a disk has failed, replace the disk. Otherwise free space, or add a disk. To go "+
+		"on with fewer, choose a smaller scheme; auto does so after %q.", Command("ozone admin disk remove")),
 }, {
 	Kind:     UnderReplicated,
 	Severity: Warning,
 	Counts:   "container",
 	Title:    "with too few copies or shards",
 	Meaning:  "The objects in them survive the loss of fewer disks than they should.",
-	Advice:   "Wait while the status shows that the rebuild makes progress. Otherwise start or add datanodes.",
+	Advice:   Say("Wait while the status shows that the rebuild makes progress. Otherwise start or add datanodes."),
 	Causes:   lostHardware(DisksLeaving, NoSpareDisk, WritesDegraded),
 
-	AdviceForOneServer: "Wait while the status shows that the rebuild makes progress. Otherwise replace the " +
-		"lost disks, or add one.",
+	AdviceForOneServer: Say("Wait while the status shows that the rebuild makes progress. Otherwise replace the " +
+		"lost disks, or add one."),
 }, {
 	Kind:     CopiesUnconfirmed,
 	Severity: Warning,
 	Title:    "The store may have too few copies",
 	Meaning: "A disk has not answered, a write has failed, damage was reported, or the metadata server has not " +
 		"compared the copies yet.",
-	Advice: `Wait, and ask "ozone admin ok-to-stop" before you take anything away. Missing copies are made ` +
-		"without a command.",
+	Advice: Say("Wait, and ask %q before you take anything away. Missing copies are made without a command.",
+		Command("ozone admin ok-to-stop")),
 	Causes: lostHardware(MetadataDiskFull, StoreFull, DisksFull, UnderReplicated, DisksSlow, OMsDown),
 }, {
 	Kind:     JournalCopying,
 	Severity: Warning,
 	Title:    "The metadata is being copied",
 	Meaning:  "A disk with a copy was lost or slow, so another disk gets one.",
-	Advice:   "Wait. If this lasts, the log of the server says why.",
+	Advice:   Say("Wait. If this lasts, the log of the server says why."),
 	Causes:   lostHardware(DisksSlow),
 }, {
 	Kind:     ShardsConcentrated,
@@ -208,23 +209,23 @@ var hardwareEntries = [...]Entry{{
 	Title:    "not spread yet",
 	Meaning: "One machine or rack has more copies or shards of these than necessary. While it is down, objects " +
 		"have less redundancy than planned, or cannot be read.",
-	Advice: "Wait while this number falls: the data move by themselves. If it stays, too few other disks have " +
-		"space. Add machines or racks, or choose the scheme auto.",
+	Advice: Say("Wait while this number falls: the data move by themselves. If it stays, too few other disks have " +
+		"space. Add machines or racks, or choose the scheme auto."),
 }, {
 	Kind:     TooFewMetadataBackups,
 	Severity: Warning,
 	Title:    "The metadata has too few copies",
 	Meaning:  "Datanodes keep current copies, in case every metadata server is lost.",
-	Advice: "Free space on the datanodes, or see their logs. Until then, make backups: ozone admin om backup " +
-		"DIRECTORY.",
+	Advice: Say("Free space on the datanodes, or see their logs. Until then, make backups: %s.",
+		Command("ozone admin om backup DIRECTORY")),
 	Causes: lostHardware(MetadataDiskFull, StoreFull),
 }, {
 	Kind:     CheckIncomplete,
 	Severity: Warning,
 	Title:    "The last check of the store failed in part",
 	Meaning:  "Some keys, or some copies of data or metadata, were missing or damaged, or could not be checked.",
-	Advice: "The store repairs copies by itself, but only you can replace a key: see docs/guides/check.md. To " +
-		`check again now, run "ozone admin check".`,
+	Advice: Say("The store repairs copies by itself, but only you can replace a key: see docs/guides/check.md. To "+
+		"check again now, run %q.", Command("ozone admin check")),
 	Causes: lostHardware(),
 }, {
 	Kind:     DisksLeaving,
@@ -233,9 +234,9 @@ var hardwareEntries = [...]Entry{{
 	Title:    "being removed",
 	Meaning: "The data are being moved to the other disks, which need space for them. On fewer disks, objects " +
 		"can take more space. If they do not fit, the status says what is missing.",
-	Advice: `Keep the disk until "ozone admin disk list" says that it was removed. If space is short, add a ` +
-		`disk, or delete objects and wait until they leave the undo window. "ozone admin disk add" with the ` +
-		"folder of the leaving disk cancels the removal.",
+	Advice: Say("Keep the disk until %q says that it was removed. If space is short, add a disk, or delete "+
+		"objects and wait until they leave the undo window. %q with the folder of the leaving disk cancels the "+
+		"removal.", Command("ozone admin disk list"), Command("ozone admin disk add")),
 }, {
 	Kind:     DisksSlow,
 	Severity: Warning,
@@ -243,21 +244,21 @@ var hardwareEntries = [...]Entry{{
 	Title:    "far slower than the others",
 	Meaning: "New data go to the other disks if they are as safe there. Otherwise uploads wait. While uploads " +
 		"arrive, a slow disk is tested, and returns by itself when it is well.",
-	Advice: "If it lasts, check the disk and its cable, and the network link of its machine, or replace the " +
-		"disk.",
+	Advice: Say("If it lasts, check the disk and its cable, and the network link of its machine, or replace the " +
+		"disk."),
 	Causes: lostHardware(),
 }, {
 	Kind:     MetadataReplaced,
 	Severity: Warning,
 	Title:    "Metadata was replaced",
 	Meaning:  "A metadata server could not use its metadata, moved it aside and got that of the others.",
-	Advice:   "Read the reason, and check the disk if there was damage. Then delete these directories.",
+	Advice:   Say("Read the reason, and check the disk if there was damage. Then delete these directories."),
 }, {
 	Kind:     TablesDisplaced,
 	Severity: Warning,
 	Title:    "The metadata database is not in the folder for metadata",
 	Meaning: "That folder could not be used, so the metadata server keeps its database on a disk for data, " +
 		"which may be slower.",
-	Advice: "Check its disk, then restart the server. A machine of a cluster moves to a usable folder by " +
-		"itself.",
+	Advice: Say("Check its disk, then restart the server. A machine of a cluster moves to a usable folder by " +
+		"itself."),
 }}

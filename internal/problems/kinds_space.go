@@ -25,19 +25,19 @@ var spaceEntries = [...]Entry{{
 	Title:    "The disk with the metadata is full",
 	Meaning: "The metadata server refuses everything that needs more space, including deletions that it would " +
 		"have to keep for an undo.",
-	Advice: `Free space on this disk, or make it larger. If an attack has filled it, "ozone undo" still ` +
-		"works. Deleting objects is no quick way out: it takes more space here before it frees any.",
+	Advice: Say("Free space on this disk, or make it larger. If an attack has filled it, %q still works. Deleting "+
+		"objects is no quick way out: it takes more space here before it frees any.", Command("ozone undo")),
 
-	AdviceForOneServer: "Free space on this disk, or restart the server with --metadata-dir and a folder on a " +
-		`disk that has space. If an attack has filled it, "ozone undo" still works. Deleting objects is no ` +
-		"quick way out: it takes more space here before it frees any.",
+	AdviceForOneServer: Say("Free space on this disk, or restart the server with --metadata-dir and a folder on a "+
+		"disk that has space. If an attack has filled it, %q still works. Deleting objects is no quick way out: "+
+		"it takes more space here before it frees any.", Command("ozone undo")),
 }, {
 	Kind:     NoSpaceForJournal,
 	Severity: Error,
 	Title:    "The metadata has too few copies",
 	Meaning:  "No disk has space for another copy, so nothing new is stored.",
-	Advice: `Free space on one of these disks, which have no copy yet, or add a disk with "ozone admin disk ` +
-		`add".`,
+	Advice: Say("Free space on one of these disks, which have no copy yet, or add a disk with %q.",
+		Command("ozone admin disk add")),
 	Causes: []Kind{MetadataDiskFull},
 }, {
 	Kind:     StoreFull,
@@ -45,7 +45,7 @@ var spaceEntries = [...]Entry{{
 	Title:    "The store is full",
 	Meaning: "Uploads fail once the space that was already assigned to them is used. Objects can still be " +
 		"read.",
-	Advice: "Add disks, or delete objects. Also check whether other programs fill the disks.",
+	Advice: Say("Add disks, or delete objects. Also check whether other programs fill the disks."),
 	Causes: orAbsentHardware(MetadataDiskFull, NoSpaceForJournal, DisksWithoutInodes),
 }, {
 	Kind:     OMDisksFull,
@@ -53,7 +53,7 @@ var spaceEntries = [...]Entry{{
 	Counts:   "metadata server",
 	Title:    "with a full disk",
 	Meaning:  "It leaves leadership to the others, and exits when it cannot write.",
-	Advice:   "Free space on this disk.",
+	Advice:   Say("Free space on this disk."),
 	Causes:   []Kind{StoreFull},
 }, {
 	Kind:     DisksFull,
@@ -61,7 +61,7 @@ var spaceEntries = [...]Entry{{
 	Counts:   "disk",
 	Title:    "without free space",
 	Meaning:  "A full disk cannot close its containers, and copies are only compared after that.",
-	Advice:   "Free space on these disks: look for files of other programs.",
+	Advice:   Say("Free space on these disks: look for files of other programs."),
 	Causes:   []Kind{MetadataDiskFull, StoreFull},
 }, {
 	Kind:     DisksWithoutInodes,
@@ -69,20 +69,20 @@ var spaceEntries = [...]Entry{{
 	Counts:   "disk",
 	Title:    "without free inodes",
 	Meaning:  "Neither new objects nor copies of other containers can be stored there.",
-	Advice:   "Delete small files that do not belong to the store.",
+	Advice:   Say("Delete small files that do not belong to the store."),
 }, {
 	Kind:     WritesWaitForSpace,
 	Severity: Warning,
 	Title:    "Writes wait for space",
 	Meaning:  "The disks are full, and the space of deleted objects is being freed.",
-	Advice:   "Wait some seconds.",
+	Advice:   Say("Wait some seconds."),
 	Causes:   []Kind{MetadataDiskFull, LowSpace},
 }, {
 	Kind:     LowSpace,
 	Severity: Warning,
 	Title:    "Space is running out",
 	Meaning:  "Little usable space is left, or the store will be full within two weeks.",
-	Advice:   "Add disks, or delete objects. Also check whether other programs fill the disks.",
+	Advice:   Say("Add disks, or delete objects. Also check whether other programs fill the disks."),
 	Causes:   orAbsentHardware(MetadataDiskFull, StoreFull),
 }, {
 	Kind:     HistoryHeld,
@@ -90,38 +90,38 @@ var spaceEntries = [...]Entry{{
 	Title:    "Deleted and overwritten objects take space that is short",
 	Meaning: "Those that were older than a day are kept for a day, even if writes fail. Those in snapshots " +
 		"stay until the snapshots are deleted.",
-	Advice: `If the changes were a mistake or an attack, run "ozone undo BUCKET". Otherwise delete the ` +
-		"snapshots that you do not need, and purge the history. What only they have is then lost for good.",
+	Advice: Say("If the changes were a mistake or an attack, run %q. Otherwise delete the snapshots that you do "+
+		"not need, and purge the history. What only they have is then lost for good.", Command("ozone undo BUCKET")),
 	Causes: []Kind{StoreFull, LowSpace},
 }, {
 	Kind:     UndoWindowShrunk,
 	Severity: Warning,
 	Title:    "The undo window has shrunk",
 	Meaning:  "Deleted and overwritten objects were dropped early. Snapshots are kept.",
-	Advice: "Add space, delete snapshots, or shorten the undo window of buckets that change much. What " +
+	Advice: Say("Add space, delete snapshots, or shorten the undo window of buckets that change much. What " +
 		"only those snapshots or the older history have is then lost for good. This warning ends an hour after " +
-		"the shortage.",
+		"the shortage."),
 	Causes: []Kind{MetadataDiskFull, StoreFull, LowSpace},
 }, {
 	Kind:     MemoryTooSmall,
 	Severity: Warning,
 	Title:    "The store needs more memory",
 	Meaning:  "Its indexes and buffers do not fit, so the server may be killed for lack of memory.",
-	Advice:   "Restart the server with more memory.",
+	Advice:   Say("Restart the server with more memory."),
 }, {
 	Kind:     RequestsRefused,
 	Severity: Warning,
 	Title:    "Requests were refused",
 	Meaning:  "They had waited too long, or there were too many connections. Most clients try again.",
-	Advice: "Let clients send fewer requests at once, or add memory. This warning ends 15 minutes after the " +
-		"last refusal.",
+	Advice: Say("Let clients send fewer requests at once, or add memory. This warning ends 15 minutes after the " +
+		"last refusal."),
 	Causes: []Kind{MemoryTooSmall},
 }, {
 	Kind:     TasksLate,
 	Severity: Warning,
 	Title:    "Background work has fallen behind",
 	Meaning:  "Until it is done, space may not be freed.",
-	Advice: "The log of the leading metadata server says if a task fails. Otherwise give the metadata server " +
-		"a faster disk.",
+	Advice: Say("The log of the leading metadata server says if a task fails. Otherwise give the metadata server " +
+		"a faster disk."),
 	Causes: lostHardware(CheckFailed, MetadataDiskFull, NoSpareDisk, UnderReplicated),
 }}

@@ -33,7 +33,7 @@ func referencePage() string {
 		for _, e := range section.Entries {
 			fmt.Fprintf(&page, "\n### %s\n**%s: %s.** %s\n\n", e.Kind, e.Severity, e.GeneralTitle(), e.Meaning)
 			fmt.Fprintf(&page, "What to do: %s\n", e.Advice)
-			if e.AdviceForOneServer != "" {
+			if e.AdviceForOneServer.Text != "" {
 				fmt.Fprintf(&page, "\nOn one server with several disks: %s\n", e.AdviceForOneServer)
 			}
 			var causes []string

@@ -35,8 +35,8 @@ func failedCheck(f *Facts) *ompb.Problem {
 	case last.DeletionsStopped:
 		found.Detail += " The metadata contradicts itself or the disks. " +
 			"No bytes are deleted, so deleted objects free no space."
-		found.AdviceAfter = `If you have understood the cause and need the space, ` +
-			`run "ozone admin check --resume-deletions".`
+		found.AdviceAfter = problems.Say("If you have understood the cause and need the space, run %q.",
+			problems.Command("ozone admin check --resume-deletions"))
 	case slices.ContainsFunc(last.Findings, storecheck.SuspectsMetadata):
 		found.Detail += " The metadata contradicts itself or the disks."
 	default:

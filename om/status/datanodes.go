@@ -151,7 +151,7 @@ func unadoptedDatanodes(f *Facts) *ompb.Problem {
 	return problems.Found{
 		Kind:         problems.MetadataNotFollowed,
 		Items:        f.Unadopted,
-		AdviceBefore: f.NotServingErr.Error() + ".",
+		AdviceBefore: problems.Say("%s.", f.NotServingErr.Error()),
 	}.Problem()
 }
 

@@ -106,7 +106,7 @@ func metadataCopies(facts *Facts) *ompb.Problem {
 	if largeEnough < wanted { // freeing space cannot solve the problem, so put this before the standard advice
 		// A backup needs MinFree of free space, and not even an empty disk is entirely free. So advise a margin.
 		const advisedDiskSize = 2 * ombackup.MinFree
-		found.AdviceBefore = fmt.Sprintf("Enlarge the disks that are too small to at least %s.",
+		found.AdviceBefore = problems.Say("Enlarge the disks that are too small to at least %s.",
 			humanize.IBytes(advisedDiskSize))
 	}
 	return found.IfAny()

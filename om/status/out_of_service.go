@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -51,6 +52,6 @@ func recommissionNote(kind, state string, nodes []fleet.Status) []*ompb.Note {
 		state, plural(len(nodes), "running datanode"), strings.Join(hosts, ", "))
 	// The command uses ids, because a host can have one datanode for each of its disks. Given the host's name, the
 	// command would recommission them all, including the datanodes of disks that have been removed.
-	remedy := fmt.Sprintf(`To end this, run "ozone admin datanode recommission %s".`, strings.Join(ids, " "))
-	return []*ompb.Note{{Kind: kind, Text: situation + " " + remedy}}
+	remedy := problems.Say("To end this, run %q.", problems.Command("ozone admin datanode recommission", ids...))
+	return []*ompb.Note{{Kind: kind, Text: situation + " " + remedy.Text, Commands: remedy.Commands}}
 }

@@ -148,8 +148,13 @@ func heldHistory(f *Facts) *ompb.Problem {
 	if len(f.UndoHeld) == 0 || f.Freeing || f.lacksHardware() {
 		return nil
 	}
-	purge := `"ozone sh bucket purge-history ` + f.UndoHeld[0] + `" frees the most space at once, ` +
-		"and erases all that an undo of that bucket could bring back."
+	var flags []string
+	path, isDeleted := strings.CutSuffix(f.UndoHeld[0], " --deleted")
+	if isDeleted {
+		flags = []string{"--deleted"}
+	}
+	purge := problems.Say("%q frees the most space at once, and erases all that an undo of that bucket could "+
+		"bring back.", problems.Command("ozone sh bucket purge-history", path).WithFlags(flags...))
 	return problems.Found{Kind: problems.HistoryHeld, Items: f.UndoHeld, AdviceAfter: purge}.Problem()
 }
 

@@ -4,7 +4,6 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -89,19 +88,19 @@ func (s Space) diskBytesPerByte() float64 {
 // remedy is a part of the used space that can be freed without deleting an object.
 type remedy struct {
 	bytes      uint64
-	part       string // what takes the space, such as "Unfinished uploads"
-	mainBucket string // the path of the bucket that has the most of it; "": none is named
-	action     string // how to free the space
+	part       string          // what takes the space, such as "Unfinished uploads"
+	mainBucket string          // the path of the bucket that has the most of it; "": none is named
+	action     problems.Advice // how to free the space
 }
 
 // sentence returns the remedy as advice, such as "Unfinished uploads take 5 GiB: ... aborts them." amount is the text
 // that follows "take".
-func (r remedy) sentence(amount string) string {
+func (r remedy) sentence(amount string) problems.Advice {
 	finding := r.part + " take " + amount
 	if r.mainBucket != "" {
 		finding += ", most of all in " + r.mainBucket
 	}
-	return finding + ": " + r.action
+	return problems.Say("%s: %s", finding, r.action)
 }
 
 // remedies returns the worthwhile ways to free space without deleting an object, the most effective first.
@@ -125,9 +124,10 @@ func (s Space) remedies(deletionsStopped, nameBuckets bool) []remedy {
 // most.
 func (s Space) remedyForUploads(bytes uint64, nameBucket bool) remedy {
 	abort := remedy{
-		bytes:  bytes,
-		part:   "Unfinished uploads",
-		action: `"ozone mc rm --incomplete --recursive --force ALIAS/BUCKET" aborts them.`,
+		bytes: bytes,
+		part:  "Unfinished uploads",
+		action: problems.Say("%q aborts them.",
+			problems.Command("ozone mc rm --incomplete --recursive --force ALIAS/BUCKET")),
 	}
 	if nameBucket && len(s.Buckets) > 0 {
 		abort.mainBucket = s.largest((*ompb.BucketSpace).GetUploads)[0].Path
@@ -138,31 +138,36 @@ func (s Space) remedyForUploads(bytes uint64, nameBucket bool) remedy {
 // remedyForHistory says how to free the bytes that are kept for undos. With nameBucket, the suggested command names the
 // bucket with the largest history instead of a placeholder, or all buckets if none has half of the history.
 func (s Space) remedyForHistory(bytes uint64, nameBucket bool) remedy {
-	arguments := "/s3v/BUCKET"
+	paths := []string{"/s3v/BUCKET"}
+	var flags []string
 	if nameBucket && len(s.Buckets) > 0 {
 		bucket := s.largest((*ompb.BucketSpace).GetHistory)[0]
-		arguments = bucket.Path
+		paths = []string{bucket.Path}
 		if bucket.Deleted {
-			arguments += " --deleted"
+			flags = []string{"--deleted"}
 		}
 		if isScattered := 2*bucket.History < s.total((*ompb.BucketSpace).GetHistory); isScattered {
-			arguments = "--all"
+			paths = nil
+			flags = []string{"--all"}
 		}
 	}
 	return remedy{
 		bytes: bytes,
 		part:  "Deleted and overwritten objects",
-		action: `if no undo needs them, "ozone sh bucket purge-history ` + arguments + `" erases them. ` +
+		action: problems.Say("if no undo needs them, %q erases them. "+
 			"Those in snapshots stay until the snapshots are deleted.",
+			problems.Command("ozone sh bucket purge-history", paths...).WithFlags(flags...)),
 	}
 }
 
 // remedyForDeadBytes says what will free the dead bytes: the garbage that deletions and failed writes leave on the
 // disks.
 func remedyForDeadBytes(bytes uint64, deletionsStopped bool) remedy {
-	action := "the store frees them by itself, within minutes after a deletion and within days after a failed write."
+	action := problems.Say("the store frees them by itself, within minutes after a deletion and within days after " +
+		"a failed write.")
 	if deletionsStopped {
-		action = `a failed check holds them back, see "ozone admin check --resume-deletions".`
+		action = problems.Say("a failed check holds them back, see %q.",
+			problems.Command("ozone admin check --resume-deletions"))
 	}
 	return remedy{bytes: bytes, part: "Dead bytes", action: action}
 }
@@ -182,20 +187,21 @@ const AdviceWhileMoving = "The balancer is moving data to emptier disks, which m
 // AdviceForWriters says what will free space in a full store. Any writer gets the text, so it has no names or sizes.
 func (s Space) AdviceForWriters(deletionsStopped bool) string {
 	if remedies := s.remedies(deletionsStopped, false /* nameBuckets */); len(remedies) > 0 {
-		return remedies[0].sentence("space" /* amount */) + adviceForOtherFiles
+		return remedies[0].sentence("space" /* amount */).Text + adviceForOtherFiles
 	}
 	return `Add disks as "ozone admin status" says, or delete objects and run ` +
 		`"ozone sh bucket purge-history /s3v/BUCKET". That erases all deleted and overwritten objects of the ` +
-		"bucket for good." + s.adviceForVersions() + adviceForOtherFiles
+		"bucket for good." + s.adviceForVersions().Text + adviceForOtherFiles
 }
 
 // adviceForVersions continues the advice to delete objects, if that alone may free nothing.
-func (s Space) adviceForVersions() string {
+func (s Space) adviceForVersions() problems.Advice {
 	if !s.Versioned {
-		return ""
+		return problems.Advice{}
 	}
-	return " A bucket with versioning keeps deleted and overwritten objects as old versions: " +
-		`"ozone mc rm --recursive --force --versions --non-current ALIAS/BUCKET" deletes all of them.`
+	return problems.Say(" A bucket with versioning keeps deleted and overwritten objects as old versions: %q "+
+		"deletes all of them.",
+		problems.Command("ozone mc rm --recursive --force --versions --non-current ALIAS/BUCKET"))
 }
 
 // withRemedies completes a problem about a lack of space. Around the standard advice for such a problem, it adds what
@@ -204,13 +210,14 @@ func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
 	if f.lacksHardware() {
 		problem := found.Problem()
 		problem.Action = AdviceWhileAbsent
+		problem.Commands = nil
 		return problem
 	}
 
 	// A full store normally evicts history to free space. Explain why that is not happening yet.
 	if f.OtherProgramTookSpace && f.HistoryBytes > 0 {
-		found.AdviceBefore += "Other programs use space on the disks, perhaps only briefly: remove files that " +
-			"you do not need. History is evicted only if that shortage lasts for 15 minutes. "
+		found.AdviceBefore.Add("Other programs use space on the disks, perhaps only briefly: remove files that " +
+			"you do not need. History is evicted only if that shortage lasts for 15 minutes. ")
 	}
 
 	// Name the largest user of the disks first. If that is not the store, suggest nothing destructive for a trifle.
@@ -219,7 +226,7 @@ func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
 	ofStore := f.Space.Datanodes.LiveBytes + f.Space.Datanodes.DeadBytes + f.Space.use().Metadata
 	var trifle uint64
 	if ofOthers > ofStore {
-		found.AdviceBefore += fmt.Sprintf("Other programs take about %s of the disks, and the store only %s: "+
+		found.AdviceBefore.Add("Other programs take about %s of the disks, and the store only %s: "+
 			"first remove files that you do not need. ", humanize.IBytes(ofOthers), humanize.IBytes(ofStore))
 		trifle = uint64(worthFreeing * float64(ofStore+free))
 	}
@@ -227,11 +234,11 @@ func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
 	deletionsStopped := f.Check.GetLast().GetDeletionsStopped()
 	for _, remedy := range f.Space.remedies(deletionsStopped, true /* nameBuckets */) {
 		if remedy.bytes > trifle {
-			found.AdviceBefore += remedy.sentence(humanize.IBytes(remedy.bytes)) + " "
+			found.AdviceBefore.Add("%s ", remedy.sentence(humanize.IBytes(remedy.bytes)))
 		}
 	}
 
-	found.AdviceAfter = f.moreDisks() + f.Space.adviceForVersions()
+	found.AdviceAfter = problems.Say("%s%s", f.moreDisks(), f.Space.adviceForVersions())
 	return found.Problem()
 }
 

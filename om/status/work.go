@@ -10,6 +10,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -144,7 +145,8 @@ func (f *Facts) historyInTheWay() string {
 		return ""
 	}
 	if f.lacksHardware() {
-		history.action = "keep them, and first bring back, replace or remove the absent " + f.diskOrNode() + "."
+		history.action = problems.Say("keep them, and first bring back, replace or remove the absent %s.",
+			f.diskOrNode())
 	}
-	return ". " + history.sentence(humanize.IBytes(history.bytes))
+	return ". " + history.sentence(humanize.IBytes(history.bytes)).Text
 }

@@ -13579,6 +13579,7 @@ type Note struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // such as "limited-by-disk"; unlike the text, it is the same in every release
 	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	Commands      []string               `protobuf:"bytes,3,rep,name=commands,proto3" json:"commands,omitempty"` // as in Problem
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13625,6 +13626,13 @@ func (x *Note) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *Note) GetCommands() []string {
+	if x != nil {
+		return x.Commands
+	}
+	return nil
 }
 
 // StoreDisk is a disk of a store on several disks of one machine, or a folder that could become one.
@@ -13846,12 +13854,13 @@ type Problem struct {
 	Severity      Problem_Severity       `protobuf:"varint,1,opt,name=severity,proto3,enum=ozone.om.Problem_Severity" json:"severity,omitempty"`
 	Title         string                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
 	Meaning       string                 `protobuf:"bytes,3,opt,name=meaning,proto3" json:"meaning,omitempty"`
-	Action        string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"` // what to do
-	Items         []string               `protobuf:"bytes,5,rep,name=items,proto3" json:"items,omitempty"`   // what is affected
-	Kind          string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"`     // such as "datanodes-down"; unlike the sentences, it is the same in every release
-	Count         uint64                 `protobuf:"varint,7,opt,name=count,proto3" json:"count,omitempty"`  // how many things are affected, which may be more than the items name
-	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`   // the kind of the problem from which this one follows; "": none, so follow this advice
-	Hosts         []string               `protobuf:"bytes,9,rep,name=hosts,proto3" json:"hosts,omitempty"`   // the machines that are affected; none: the whole store
+	Action        string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`      // what to do
+	Items         []string               `protobuf:"bytes,5,rep,name=items,proto3" json:"items,omitempty"`        // what is affected
+	Kind          string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"`          // such as "datanodes-down"; unlike the sentences, it is the same in every release
+	Count         uint64                 `protobuf:"varint,7,opt,name=count,proto3" json:"count,omitempty"`       // how many things are affected, which may be more than the items name
+	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`        // the kind of the problem from which this one follows; "": none, so follow this advice
+	Hosts         []string               `protobuf:"bytes,9,rep,name=hosts,proto3" json:"hosts,omitempty"`        // the machines that are affected; none: the whole store
+	Commands      []string               `protobuf:"bytes,10,rep,name=commands,proto3" json:"commands,omitempty"` // the commands in the action that are safe to paste into a shell
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13945,6 +13954,13 @@ func (x *Problem) GetCause() string {
 func (x *Problem) GetHosts() []string {
 	if x != nil {
 		return x.Hosts
+	}
+	return nil
+}
+
+func (x *Problem) GetCommands() []string {
+	if x != nil {
+		return x.Commands
 	}
 	return nil
 }
@@ -24578,10 +24594,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x18\n" +
 	"\ahistory\x18\x03 \x01(\x04R\ahistory\x12\x18\n" +
 	"\auploads\x18\x04 \x01(\x04R\auploads\x12\x18\n" +
-	"\adeleted\x18\x05 \x01(\bR\adeleted\".\n" +
+	"\adeleted\x18\x05 \x01(\bR\adeleted\"J\n" +
 	"\x04Note\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\xdc\x01\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x1a\n" +
+	"\bcommands\x18\x03 \x03(\tR\bcommands\"\xdc\x01\n" +
 	"\tStoreDisk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -24600,7 +24617,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vSpaceSample\x12\x17\n" +
 	"\atime_ns\x18\x01 \x01(\x03R\x06timeNs\x12\x1d\n" +
 	"\n" +
-	"used_bytes\x18\x02 \x01(\x04R\tusedBytes\"\xa3\x02\n" +
+	"used_bytes\x18\x02 \x01(\x04R\tusedBytes\"\xbf\x02\n" +
 	"\aProblem\x126\n" +
 	"\bseverity\x18\x01 \x01(\x0e2\x1a.ozone.om.Problem.SeverityR\bseverity\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x18\n" +
@@ -24610,7 +24627,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04kind\x18\x06 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05count\x18\a \x01(\x04R\x05count\x12\x14\n" +
 	"\x05cause\x18\b \x01(\tR\x05cause\x12\x14\n" +
-	"\x05hosts\x18\t \x03(\tR\x05hosts\",\n" +
+	"\x05hosts\x18\t \x03(\tR\x05hosts\x12\x1a\n" +
+	"\bcommands\x18\n" +
+	" \x03(\tR\bcommands\",\n" +
 	"\bSeverity\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aWARNING\x10\x01\x12\t\n" +

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/mini-ozone/mini-ozone/internal/problems"
@@ -246,10 +245,9 @@ func (s *Set) MostFreeSpace(avoid string) *Disk {
 func (st Status) JournalProblems(workingPaths []string) (found []problems.Found) {
 	if st.Stuck != nil {
 		found = append(found, problems.Found{
-			Kind:   problems.ReadOnly,
-			Detail: fmt.Sprintf("The reason: %v.", st.Stuck),
-			// This text is appended to the standard advice, which ends in "run: ozone admin disk recover".
-			AdviceAfter: strings.Join(workingPaths, " "),
+			Kind:      problems.ReadOnly,
+			Detail:    fmt.Sprintf("The reason: %v.", st.Stuck),
+			Arguments: workingPaths,
 		})
 	}
 	if st.Damaged {

@@ -13,12 +13,6 @@ export function command(...lines) {
   return h('div', { class: 'command' }, h('pre', {}, text), copyButton('Copy the command', text));
 }
 
-// The servers put a command in quotation marks, or at the end of a clause. Advice can contain names that others have
-// chosen, so nothing is offered for copying that has a special character of the shell.
-const quoted = /"((?:ozone|docker-compose) [\w ./:=,@-]+)"/;
-const endOfClause = /(?<=: |then )(ozone(?: [\w/-]+)+)(?=[.,] |\.?$)/;
-const anyCommand = new RegExp(`(?:${quoted.source}|${endOfClause.source})[.,:;]?`, 'g');
-
 /** These commands need a stopped server, so they cannot be run in its container. */
 const offline = /^ozone (admin disk recover|admin om restore|repair|server|local)\b/;
 
@@ -30,15 +24,21 @@ function forStore(line, { CommandPrefix: prefix, CommandOM: om }) {
   return hasOtherPort && !line.startsWith('ozone mc') ? `${line} --om ${om}` : line;
 }
 
-/** Returns advice as paragraphs and commands. cluster is the response to ?ozone-status. */
-export function advice(text, cluster) {
+/**
+ * Returns advice as paragraphs and commands. The text can contain names that others have chosen, so only the commands
+ * that the server lists, in their order, are offered for copying. cluster is the response to ?ozone-status.
+ */
+export function advice(text, commands, cluster) {
   const paragraph = words => words.trim() && h('p', {}, words.trim());
   const parts = [];
   let end = 0;
-  for (const match of text.matchAll(anyCommand)) {
-    const line = match[1] ?? match[2];
-    parts.push(paragraph(text.slice(end, match.index)), command(forStore(line, cluster)));
-    end = match.index + match[0].length;
+  for (const line of commands ?? []) {
+    const written = [`"${line}"`, line].find(form => text.includes(form, end));
+    if (!written) continue;
+    const start = text.indexOf(written, end);
+    parts.push(paragraph(text.slice(end, start)), command(forStore(line, cluster)));
+    end = start + written.length;
+    if (['.', ',', ':', ';'].includes(text[end])) end++;
   }
   return h('div', { class: 'advice' }, parts, paragraph(text.slice(end)));
 }

@@ -18,12 +18,14 @@ export function briefHealth(app, cluster) {
 export function fullHealth(cluster) {
   const { Safety: safety, Notes: notes, CheckPassed: checked, OmitsReminders: omitsReminders } = cluster.Status;
   const hasPassed = new Date(checked).getFullYear() > 1970;
-  const noBackup = 'The store has no continuous backup. To learn how to set one up, run "ozone backup --help".';
-  const noCheck = 'The result of the first check will appear here. To check the store now, run "ozone admin check".';
+  const reminder = (words, line) => ({ text: `${words}, run ${line}`, commands: [line] });
+  const noBackup = reminder('The store has no continuous backup. To learn how to set one up', 'ozone backup --help');
+  const noCheck = reminder('The result of the first check will appear here. To check the store now',
+    'ozone admin check');
   const remarks = [
-    safety.summary, ...(notes ?? []).map(note => note.text),
+    safety.summary && { text: safety.summary }, ...notes ?? [],
     !cluster.HasBackup && !omitsReminders && noBackup, !hasPassed && !omitsReminders && noCheck,
-  ].filter(Boolean).map(text => advice(text, cluster));
+  ].filter(Boolean).map(({ text, commands }) => advice(text, commands, cluster));
   if (hasPassed) remarks.push(h('p', {}, 'The store last passed a check on ', time(checked), '.'));
   const more = remarks.length > 0 && h('div', { class: 'remarks dim' }, remarks);
   return problems(cluster, more) || h('section', { class: 'card verdict good' }, icon('check'), h('div', {},
@@ -46,7 +48,7 @@ function fault(cause, all, cluster) {
   const consequences = all.filter(p => p.Cause === cause.Kind);
   const reference = (p, text) => h('a', { href: `/_console/problems#${p.Kind}`, target: '_blank' }, text);
   return h('div', { class: 'finding' }, h('h3', {}, cause.Title),
-    h('div', { class: 'remedy' }, h('strong', {}, 'What to do'), advice(cause.Action, cluster)),
+    h('div', { class: 'remedy' }, h('strong', {}, 'What to do'), advice(cause.Action, cause.Commands, cluster)),
     h('p', { class: 'dim' }, cause.Meaning, ' ', reference(cause, 'About this problem')), affected(cause),
     consequences.length > 0 && [h('p', {}, 'As a result:'),
       h('ul', {}, consequences.map(p => h('li', {}, reference(p, p.Title), affected(p))))]);

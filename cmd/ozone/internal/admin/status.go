@@ -278,7 +278,6 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 		Safety:        s.Safety,
 		Healthy:       len(s.Problems) == 0,
 		Problems:      []problemJSON{},
-		Notes:         s.Notes,
 		Work:          s.Work,
 		Objects:       s.Objects,
 		ObjectBytes:   s.ObjectBytes,
@@ -299,6 +298,9 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 	}
 	for _, j := range s.Jobs {
 		out.Jobs = append(out.Jobs, jobJSON{j.Job, j.Title, j.Summary(), j.Complete, j.Waiting, j.Failed})
+	}
+	for _, n := range s.Notes {
+		out.Notes = append(out.Notes, client.Note{Kind: n.Kind, Text: n.Text}) // the commands are for the console
 	}
 	for _, p := range s.Problems {
 		out.Problems = append(out.Problems,
