@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"encoding/json"
 	"net/url"
 	"strings"
@@ -11,6 +12,44 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
+
+// consoleEarlierFailures opens the page Requests after the failures, and follows its links.
+func consoleEarlierFailures(t *testing.T, ctx context.Context) {
+	s3 := s3raw.New(ozonetest.Start(t).Endpoint())
+	const key = "2027/a&b #1.txt"
+	preflight := []string{"Origin", "https://app.example", "Access-Control-Request-Method", "PUT",
+		"Access-Control-Request-Headers", "content-type"}
+	s3.MustPut(t, "/photos", nil)
+	s3.MustPut(t, "/photos/"+url.PathEscape(key), []byte("the content"))
+	s3.Do(t.Context(), "HEAD", "/photos/new", nil)
+	s3.Do(t.Context(), "GET", "/photos/"+url.PathEscape(key), nil, "If-Match", `"other"`)
+	s3.Do(t.Context(), "GET", "/photos/"+url.PathEscape(markupName), nil)
+	s3.Do(t.Context(), "GET", "/absent/key", nil)
+	check(t, s3.Do(t.Context(), "OPTIONS", "/photos/upload", nil, preflight...).Expect(403))
+
+	b := newTab(t, ctx)
+	b.open(s3.Endpoint + "/_console/?page=requests")
+	b.sees("4 requests received")
+	b.sees("photos/" + markupName)
+	b.sees("No CORS rule allows PUT from https://app.example with the headers content-type.")
+	b.waits("!document.querySelector(%s)", "a[href*=absent]")
+	b.shot("requests-earlier")
+	b.click("photos/" + key)
+	b.sees("the content")
+	b.click("Close")
+
+	s3.Do(t.Context(), "GET", "/photos/meanwhile", nil)
+	b.click("Requests")
+	b.sees("photos/meanwhile")
+	b.sees("5 requests received") // none twice
+	b.click("photos/meanwhile")
+	b.waits("!!document.querySelector(%s)", "dialog .problem")
+	b.shot("requests-missing-object")
+	b.click("Close")
+	b.click("Requests")
+	b.click("settings of the bucket")
+	b.sees("Rules name the websites")
+}
 
 func TestLiveRequests(t *testing.T) {
 	testenv.Slow(t)
@@ -121,7 +160,7 @@ func TestReasonsOfRefusedRequests(t *testing.T) {
 	b.sees("The presigned link has expired.")
 	anonymous.Do(t.Context(), "GET", object+"%3FX-Amz-Signature=CONFIDENTIAL", nil)
 	anonymous.Do(t.Context(), "OPTIONS", object, nil, "Origin", "http://x.test", "Access-Control-Request-Method", "PUT")
-	b.sees("For PUT from http://x.test")
+	b.sees("No CORS rule allows PUT from http://x.test")
 	as("admin", "admin-secret").Do(t.Context(), "PUT", object, nil, "X-Amz-Copy-Source", "photos/absent")
 	b.sees("Copying from photos/absent")
 	as("CONFIDENTIAL", "alice").Do(t.Context(), "GET", object, nil)
@@ -137,8 +176,8 @@ func TestReasonsOfRefusedRequests(t *testing.T) {
 	b.click("Sign out")
 	signIn("admin", "admin-secret")
 	b.click("Requests")
-	b.sees("0 requests received")
-	b.misses("cat.jpg")
+	b.sees("AuthorizationHeaderMalformed") // from the gateway
+	b.misses("CreateBucket")               // the page has forgotten what the last user saw
 }
 
 func TestTraceReportsMissedRequests(t *testing.T) {
@@ -146,16 +185,16 @@ func TestTraceReportsMissedRequests(t *testing.T) {
 	s3 := s3raw.New(ozonetest.Start(t).Endpoint())
 	now := time.Now().UTC()
 	credential := "any/" + now.Format("20060102") + "//s3/aws4_request"
-	trace, err := s3.Open(t.Context(), "GET", "/minio/admin/v3/trace?ozone-missed", nil, 0,
+	trace, err := s3.Open(t.Context(), "GET", "/minio/admin/v3/trace?ozone-rows", nil, 0,
 		"Authorization", "AWS4-HMAC-SHA256 Credential="+credential+", SignedHeaders=host, Signature=0",
 		"X-Amz-Date", now.Format("20060102T150405Z"), "X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	check(t, err)
 	defer func() { _ = trace.Body.Close() }()
 
-	const sent = 1000
-	padding := strings.Repeat("<", 6000) // six times as long in JSON, so that the buffers of the connection fill up
+	const sent = 3000
+	padding := strings.Repeat("<", 1000) // six times as long in JSON, so that the buffers of the connection fill up
 	for range sent {
-		s3.Do(t.Context(), "GET", "/", nil, "Padding", padding)
+		s3.Do(t.Context(), "GET", "/absent/"+url.PathEscape(padding), nil, "X-Amz-Copy-Source", padding)
 	}
 	lines := json.NewDecoder(trace.Body)
 	missed := 0

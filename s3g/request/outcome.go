@@ -1,6 +1,7 @@
 package request
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -112,6 +113,13 @@ func (o *Outcome) Failure() (code, reason string) {
 		reason, _, _ = strings.Cut(reason, `"`)
 	}
 	return code, reason
+}
+
+// HasFailureStatus reports whether the status is that of a failure. A HEAD that finds nothing is none: mounts ask
+// whether a name exists before each new file, and the answer no would crowd out the real failures.
+func (o *Outcome) HasFailureStatus() bool {
+	isLookupMiss := o.Response.Status == http.StatusNotFound && o.Request.Method == http.MethodHead
+	return o.Response.Status >= http.StatusBadRequest && !isLookupMiss
 }
 
 // ClientHasGone reports whether the response has broken off because the client has disconnected or stopped reading.

@@ -98,6 +98,16 @@ export function replace(element, children) {
   controls()[focused]?.focus({ preventScroll: true });
 }
 
+/** Makes a set of elements the children of a parent, without moving those that are in their place. */
+export function setChildren(parent, elements) {
+  for (const child of Array.from(parent.children)) if (!elements.has(child)) child.remove();
+  let following = parent.firstChild;
+  for (const element of elements) {
+    if (element === following) following = element.nextSibling;
+    else parent.insertBefore(element, following);
+  }
+}
+
 /** Returns an element that describes an error. If the error may pass, a button runs again. */
 export const problem = (error, again) => h('div', { class: 'problem', role: 'alert' }, h('p', {}, error.message),
   again && error.passing && h('button', { type: 'button', onclick: again }, 'Try again'));

@@ -1,6 +1,6 @@
 // The table of folders and objects, and what can be done with the selected ones.
 
-import { count, h, icon, iconButton, replace, shortName, size, time } from './dom.js';
+import { count, h, icon, iconButton, replace, setChildren, shortName, size, time } from './dom.js';
 import { deleteObjects, restore } from './delete.js';
 import { download, downloadArchive } from './download.js';
 import { fileIcon } from './file_icon.js';
@@ -75,16 +75,6 @@ export function objectTable(view) {
 
   const element = h('div', { class: 'card' }, h('table', { class: 'list objects' }, h('thead', {}, head), body), bar);
   return { element, show, forgetSizes };
-}
-
-/** Makes a set of elements the children of a parent, without moving those that are in their place. */
-function setChildren(parent, elements) {
-  for (const child of Array.from(parent.children)) if (!elements.has(child)) child.remove();
-  let following = parent.firstChild;
-  for (const element of elements) {
-    if (element === following) following = element.nextSibling;
-    else parent.insertBefore(element, following);
-  }
 }
 
 /** Returns the head of a column, which sorts the list. The largest and the newest objects come first. */

@@ -1,10 +1,9 @@
-// The page that shows requests as they arrive.
+// The page that shows the latest failures, and requests as they arrive.
 
-import { choice, count, h, icon, shortName } from './dom.js';
+import { choice, count, h, icon, setChildren, shortName } from './dom.js';
 import { readTrace } from './trace.js';
 
 const maxRows = 200;
-const maxText = 1100; // characters of a name or a reason; more than the longest key
 const drawDelay = 200; // milliseconds
 const reconnectDelay = 2000; // milliseconds
 
@@ -18,6 +17,8 @@ class Recent {
   }
 
   add(request, matches) {
+    const isRepeated = request.failed && this.failed.some(known => known.id === request.id);
+    if (isRepeated) return; // each new stream begins with the latest failures
     request.number = ++this.total;
     for (const list of [this.all, request.failed && this.failed, matches(request) && this.matching].filter(Boolean)) {
       list.push(request);
@@ -66,27 +67,28 @@ export function requestsPage(app, _, signal) {
   function draw() {
     timer = 0;
     const shown = paused?.filter(matches).slice(-maxRows) ?? recent.matching;
-    showRows(rows, shown);
+    // Rows that remain are not touched, so that their text can be selected.
+    setChildren(rows, new Set(shown.map(request => request.row ??= row(app, request)).reverse()));
     const label = paused && stream.state === 'Live' ? 'Paused' : stream.state;
     if (state.textContent !== label) state.textContent = label; // screen readers announce each assignment
     state.className = label === 'Live' ? 'badge' : 'badge warn';
     gaps.textContent = describeGaps(stream);
     gaps.hidden = !gaps.textContent;
     table.hidden = !shown.length;
-    empty.hidden = !table.hidden;
+    empty.hidden = !table.hidden || (!recent.total && stream.state !== 'Live');
     nothing.textContent = recent.total ? 'None of the latest requests matches.' :
-      'Requests appear here from now on. Run your application, or repeat the request that failed.';
+      'No failures since this gateway started. Run your application, and its requests appear here.';
     totals.textContent = `${count(recent.total, 'request')} received. The latest ${maxRows} that match are shown.`;
     if (stream.ofConsole) totals.append(` Left out: ${count(stream.ofConsole, 'request')} of the console.`);
   }
   function opened() {
     stream.state = 'Live';
-    draw();
+    if (!timer) timer = setTimeout(draw, drawDelay); // the earlier failures are about to arrive
   }
   function received(entry) {
     if (entry.missed) stream.missed += entry.missed;
-    else if (entry.http.request.headers['X-Ozone-Console'] && !withConsole.checked) stream.ofConsole++;
-    else recent.add(requestOf(entry), matches);
+    else if (entry.ofConsole && !withConsole.checked) stream.ofConsole++;
+    else recent.add(entry, matches);
     if (!timer) timer = setTimeout(draw, drawDelay);
   }
   async function follow() {
@@ -104,35 +106,22 @@ export function requestsPage(app, _, signal) {
   refilter();
   follow();
   return [h('div', { class: 'head' }, h('h1', {}, 'Requests'), state),
-    h('p', { class: 'lead dim' }, `Covers all ports of the one gateway that answers this page at ${location.host}. `,
+    h('p', { class: 'lead dim' }, 'Begins with the last 100 failures. ',
+      `Covers all ports of the one gateway that answers this page at ${location.host}. `,
       'If the store has more gateways, open this page on each.'), content];
 }
 
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: 'medium' });
+const day = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium' });
+
+/** Returns the time of a request, with the day unless that is today. */
+const when = date => [clock.format(date), day.format(date) !== day.format() && h('small', {}, day.format(date))];
 
 const describeGaps = ({ missed, broken, wasClosed }) => [
-  wasClosed && 'Requests that arrived while you were on other pages are missing here.',
+  wasClosed && 'Of the requests that arrived while you were on other pages, only the latest failures are here.',
   missed && `The gateway dropped ${count(missed, 'request')} from this list, because the page could not keep up.`,
-  broken && `The stream broke at ${clock.format(broken)}. Requests during the interruption are missing here.`,
+  broken && `The stream broke at ${clock.format(broken)}. Of the interruption, only the latest failures are here.`,
 ].filter(Boolean).join(' ');
-
-// If an application encodes a link twice, its query becomes a part of the key.
-const linkSecret = /((?:Signature|Security-Token)(?:=|%(?:25)*3D))[^&\s]+/gi;
-
-const forDisplay = text => text.replace(linkSecret, '$1…').slice(0, maxText);
-
-/** Returns what the page keeps of an entry of the trace. Headers and the query are not among it. */
-function requestOf({ ozone: summary, time, dur: nanoseconds, http: { response: { statuscode: status } } }) {
-  const { operation, bucket, key, user, code } = summary;
-  // Mounts ask whether a name exists before each new file. The answer no would crowd out the real failures.
-  const isLookupMiss = status === 404 && ['HeadObject', 'HeadBucket'].includes(operation);
-  const failedAfterStatus = Boolean(code) && status < 300;
-  return {
-    time, status, operation, code, milliseconds: nanoseconds / 1e6,
-    failed: (status >= 400 && !isLookupMiss) || failedAfterStatus,
-    bucket: forDisplay(bucket), key: forDisplay(key), user: forDisplay(user), reason: forDisplay(reasonOf(summary)),
-  };
-}
 
 /** Says why a request has failed, in plainer words where those of S3 do not help. */
 function reasonOf({ code, reason = '', action, resource, user }) {
@@ -150,23 +139,29 @@ function reasonOf({ code, reason = '', action, resource, user }) {
   return message.startsWith('Request has expired') ? 'The presigned link has expired.' : message;
 }
 
-/** Shows the requests, the newest first. Rows that remain are not touched, so that their text can be selected. */
-function showRows(body, requests) {
-  const wanted = new Set(requests.map(request => request.row ??= row(request)).reverse());
-  for (const old of Array.from(body.children)) if (!wanted.has(old)) old.remove();
-  let next = body.firstChild;
-  for (const element of wanted) {
-    if (element === next) next = next.nextSibling;
-    else body.insertBefore(element, next);
-  }
+/** Returns the bucket and the key of a request, as a link if they name an object. */
+function target(app, { bucket, key, namesObject }) {
+  const name = shortName(key ? `${bucket}/${key}` : bucket);
+  if (!namesObject) return name;
+  const prefix = key.slice(0, key.lastIndexOf('/') + 1);
+  return h('a', { href: app.url({ bucket, prefix, object: key === prefix ? '' : key }) }, name);
 }
 
-function row({ time, status, operation, bucket, key, user, milliseconds, failed, code, reason }) {
+function howToAddRule(app, bucket) {
+  if (!bucket) return h('small', {}, 'Add the origin to the setting mini.s3g.cors.origins.');
+  const settings = h('a', { href: app.url({ bucket, view: 'settings' }) }, 'settings of the bucket');
+  return h('small', {}, 'Add a rule under “CORS” in the ', settings, '.');
+}
+
+function row(app, request) {
+  const { time, status, operation, bucket, user, failed, code, lacksCORSRule } = request;
+  const milliseconds = request.nanoseconds / 1e6;
   const duration = milliseconds < 1000 ? `${milliseconds.toFixed(1)} ms` : `${(milliseconds / 1000).toFixed(1)} s`;
-  return h('tr', {}, h('td', { class: 'dim' }, clock.format(new Date(time))),
+  return h('tr', {}, h('td', { class: 'dim' }, when(new Date(time))),
     h('td', { class: failed ? 'bad' : 'good' }, h('strong', {}, status)), h('td', {}, operation),
-    h('td', { class: 'target' }, shortName(key ? `${bucket}/${key}` : bucket),
-      failed && code && h('small', { class: 'bad' }, h('strong', {}, code), ' ', h('bdi', {}, reason))),
+    h('td', { class: 'target' }, target(app, request),
+      failed && code && h('small', { class: 'bad' }, h('strong', {}, code), ' ', h('bdi', {}, reasonOf(request))),
+      lacksCORSRule && howToAddRule(app, bucket)),
     h('td', { class: 'caller' }, user ? shortName(user) : h('span', { class: 'dim' }, 'not verified')),
     h('td', { class: 'dim size' }, duration));
 }

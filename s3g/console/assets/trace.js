@@ -1,4 +1,4 @@
-// The stream of requests that "mc admin trace" reads too.
+// The stream of requests: the latest failures, and then what "mc admin trace" sees, as rows.
 
 import { S3 } from './s3.js';
 
@@ -15,7 +15,7 @@ export async function readTrace(s3, signal, opened, received) {
   let watchdog = setTimeout(end, maxSilence);
   try {
     const response = await admin.send('GET',
-      { bucket: 'minio', key: 'admin/v3/trace', query: { 'ozone-missed': '' }, signal: connection.signal });
+      { bucket: 'minio', key: 'admin/v3/trace', query: { 'ozone-rows': '' }, signal: connection.signal });
     opened();
     const reader = response.body.pipeThrough(new window.TextDecoderStream()).getReader();
     for (let unfinished = ''; ;) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,7 +19,7 @@ type traceStream struct{}
 
 func trace(*call) (any, error) { return traceStream{}, nil }
 
-// AddRequest sends a request that has ended to those who follow the requests.
+// AddRequest sends a request that has ended to those who follow the requests, and keeps it if it has failed.
 func (s *Service) AddRequest(o *request.Outcome) { s.followers.add(o, s.Access.Secure) }
 
 // EndStreams ends the streams of requests, which would keep the gateway from stopping.
@@ -33,8 +34,13 @@ const (
 	maxUnsentBytes = 2 << 20
 )
 
-// follower is a caller of "mc admin trace".
+// keptFailures is how many failed requests the gateway keeps for the console. With maxRowText, they take at most about
+// a megabyte.
+const keptFailures = 100
+
+// follower is a caller of "mc admin trace", or the console's page Requests.
 type follower struct {
+	isConsole  bool // it gets rows instead of MinIO's entries, and is told what it has missed
 	onlyFailed bool
 	unsent     atomic.Int64 // bytes
 	missed     atomic.Int64 // requests, since the follower was last told
@@ -46,10 +52,12 @@ type followers struct {
 	byChannel    map[chan []byte]*follower
 	hasFollowers atomic.Bool // so that requests are not delayed without followers
 	ended        bool
+	failures     []*traceRow // the latest, the oldest first
 }
 
 // follow returns a channel that receives each request when it has ended, as a line of JSON, until leave is called.
-func (s *followers) follow(f *follower) (lines chan []byte, leave func()) {
+// The console also gets the earlier failures. Each failure is either among those or sent to the channel.
+func (s *followers) follow(f *follower) (earlier []*traceRow, lines chan []byte, leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byChannel == nil {
@@ -58,11 +66,14 @@ func (s *followers) follow(f *follower) (lines chan []byte, leave func()) {
 	lines = make(chan []byte, maxUnsent)
 	if s.ended {
 		close(lines)
-		return lines, func() {}
+		return nil, lines, func() {}
 	}
 	s.byChannel[lines] = f
 	s.hasFollowers.Store(true)
-	return lines, func() {
+	if f.isConsole {
+		earlier = slices.Clone(s.failures)
+	}
+	return earlier, lines, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.byChannel, lines)
@@ -81,22 +92,35 @@ func (s *followers) end() {
 	}
 }
 
-// add sends a request that has ended to the callers of "mc admin trace".
+// add sends a request that has ended to the followers, and keeps it if it has failed.
 func (s *followers) add(o *request.Outcome, secure bool) {
-	if !s.hasFollowers.Load() {
+	if !s.hasFollowers.Load() && !hasFailed(o) {
 		return
 	}
-	line, err := json.Marshal(traceEntry(o, secure))
-	if err != nil {
-		return // cannot happen: traceEntry returns only values that JSON can encode
+	row := newTraceRow(o, secure)
+	rowLine := sync.OnceValue(func() []byte { return jsonLine(row) })
+	minioLine := sync.OnceValue(func() []byte { return jsonLine(traceEntry(o)) })
+	if s.hasFollowers.Load() { // encode outside the lock, for which other requests wait
+		rowLine()
+		minioLine()
 	}
-	line = append(line, '\n')
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if row.Failed && !row.OfConsole { // the console asks for many settings that do not exist
+		if len(s.failures) == keptFailures {
+			s.failures = slices.Delete(s.failures, 0, 1)
+		}
+		s.failures = append(s.failures, row)
+	}
 	for lines, f := range s.byChannel {
 		unwanted := f.onlyFailed && o.Response.Status < http.StatusBadRequest
 		if unwanted {
 			continue
+		}
+		line := minioLine()
+		if f.isConsole {
+			line = rowLine()
 		}
 		if f.unsent.Load() >= maxUnsentBytes {
 			f.missed.Add(1)
@@ -111,11 +135,16 @@ func (s *followers) add(o *request.Outcome, secure bool) {
 	}
 }
 
+func jsonLine(entry any) []byte {
+	line, _ := json.Marshal(entry) // rows and entries have only values that JSON can encode
+	return append(line, '\n')
+}
+
 // traceTypeS3 is the number that MinIO's clients use for requests to S3.
 const traceTypeS3 = 4
 
 // traceEntry returns a request in the form of MinIO's API, without secrets.
-func traceEntry(o *request.Outcome, secure bool) any {
+func traceEntry(o *request.Outcome) any {
 	r := o.Request
 	w := o.Response
 	took := o.Took
@@ -128,7 +157,7 @@ func traceEntry(o *request.Outcome, secure bool) any {
 	return object{
 		"type": traceTypeS3, "nodename": r.Received.Host, "funcname": "s3." + r.Operation(), "time": r.Start,
 		"path": r.Received.URL.Path,
-		"dur":  took, "error": failure, "ozone": summarize(o, secure),
+		"dur":  took, "error": failure,
 		"http": object{
 			"request": object{
 				"time": r.Start, "proto": r.Proto, "method": r.Method, "path": r.Received.URL.Path,
@@ -146,14 +175,18 @@ func traceEntry(o *request.Outcome, secure bool) any {
 // streamTrace serves "mc admin trace": it writes a line of JSON to the client for each request that this gateway
 // finishes. It runs until the client disconnects, the gateway stops, or the caller loses the permission to trace.
 func (c *call) streamTrace(w http.ResponseWriter, op *operation) error {
-	f := &follower{onlyFailed: strings.EqualFold(c.Query.Get("err"), "true")}
-	reportsMissed := c.Query.Has("ozone-missed") // MinIO's clients would take such a report for a request
-	lines, leave := c.followers.follow(f)
+	f := &follower{onlyFailed: strings.EqualFold(c.Query.Get("err"), "true"), isConsole: c.Query.Has("ozone-rows")}
+	earlier, lines, leave := c.followers.follow(f)
 	defer leave()
 	// Lines queue up if the client reads slowly. Keep that much of the gateway's memory budget for the whole stream.
 	c.received.Writer.KeepMemory(maxUnsentBytes)
 	w.Header()["Content-Type"] = []string{"text/event-stream"}
 	w.WriteHeader(http.StatusOK)
+	for _, row := range earlier {
+		if _, err := w.Write(jsonLine(row)); err != nil {
+			return err
+		}
+	}
 	permissionCheck := time.Tick(checkFollower)
 	out := http.NewResponseController(w)
 	for {
@@ -175,7 +208,7 @@ func (c *call) streamTrace(w http.ResponseWriter, op *operation) error {
 		case <-c.ctx.Done():
 			return nil
 		}
-		if reportsMissed && f.missed.Load() > 0 {
+		if f.isConsole && f.missed.Load() > 0 {
 			line = fmt.Appendf(nil, "%s{\"missed\":%d}\n", line, f.missed.Swap(0))
 		}
 		if _, err := w.Write(line); err != nil {
