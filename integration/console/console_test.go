@@ -37,6 +37,7 @@ func TestConsole(t *testing.T) {
 	t.Run("open", func(t *testing.T) { consoleOpen(t, ctx) })
 	t.Run("history", func(t *testing.T) { consoleHistory(t, ctx) })
 	t.Run("earlier failures", func(t *testing.T) { consoleEarlierFailures(t, ctx) })
+	t.Run("unnamed pictures", func(t *testing.T) { consoleUnnamedPictures(t, ctx) })
 	t.Run("commands", func(t *testing.T) { consoleCommands(t, ctx) })
 	t.Run("tables", func(t *testing.T) { consoleTables(t, ctx) })
 	t.Run("properties", func(t *testing.T) { consoleKeepsProperties(t, ctx) })

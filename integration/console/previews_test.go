@@ -3,6 +3,10 @@ package console
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
+	"image/gif"
+	"image/jpeg"
+	"image/png"
 	"net/http"
 	"strings"
 	"testing"
@@ -10,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 func gzipped(t *testing.T, text string) string {
@@ -90,4 +95,38 @@ func previewTexts(b *tab, s3 *s3raw.Client) {
 	b.click("Cache control")
 	b.press(kb.ArrowLeft) // moves only the cursor
 	b.waits(isOpen, "k.log.gz")
+}
+
+// consoleUnnamedPictures previews objects that have neither an extension nor a type.
+func consoleUnnamedPictures(t *testing.T, ctx context.Context) {
+	s3 := s3raw.New(ozonetest.Start(t).Endpoint())
+	s3.MustPut(t, "/uploads", nil)
+	b := newTab(t, ctx)
+	show := func(key string, content []byte) {
+		s3.MustPut(t, "/uploads/"+key, content)
+		b.open(s3.Endpoint + "/_console/?bucket=uploads&object=" + key)
+	}
+
+	asPNG := picture(t)
+	img, err := png.Decode(bytes.NewReader(asPNG))
+	check(t, err)
+	var asJPEG, asGIF bytes.Buffer
+	check(t, jpeg.Encode(&asJPEG, img, nil))
+	check(t, gif.Encode(&asGIF, img, nil))
+	for key, content := range map[string][]byte{"3f9a": asPNG, "77c0": asJPEG.Bytes(), "b21e": asGIF.Bytes()} {
+		show(key, content)
+		b.waits("document.querySelector(%s)?.naturalWidth > 0", ".preview img")
+	}
+	b.shot("picture-unnamed")
+
+	const script = `<svg xmlns="http://www.w3.org/2000/svg" onload="throw top.ran = true"/>`
+	for content, want := range map[string]string{
+		script:                       script,
+		"\x89PNG\r\n\x1a\n" + script: "cannot show the object",
+		"GIF89a is a format":         "GIF89a is a format",
+	} {
+		show("other", []byte(content))
+		b.sees(want)
+		b.follows("!window.ran && !document.querySelector('.preview :is(iframe, svg)')")
+	}
 }

@@ -22,28 +22,53 @@ function mediaType(key, type) {
   return '';
 }
 
+/** How pictures begin, in hexadecimal. SVG is text, and is shown as text. */
+const signatures = {
+  'image/png': /^89504e470d0a1a0a/,
+  'image/jpeg': /^ffd8ff/,
+  'image/gif': /^474946383[79]61/, // GIF87a, GIF89a
+  'image/webp': /^52494646.{8}57454250/, // RIFF, a size, WEBP
+  'image/avif': /^.{8}66747970617669(66|73)/, // a size, ftypavif or ftypavis
+  'image/bmp': /^424d.{8}00000000/, // BM, a size, reserved bytes
+  'image/x-icon': /^00000100(?!00)..00/, // with the number of icons
+};
+
+/** Returns the media type of a picture by its first bytes; undefined for other data. */
+function pictureType(bytes) {
+  const beginning = Array.from(bytes.subarray(0, 12), byte => byte.toString(16).padStart(2, '0')).join('');
+  return Object.keys(signatures).find(type => signatures[type].test(beginning));
+}
+
 /** Reports whether an object may be text, because neither its type nor its name says otherwise. */
 export const isText = (key, headers) => !mediaType(key, headers.get('content-type') ?? '');
 
 /** Returns an element that shows the object, or one of its versions if target.query has a versionId. */
 export function preview(s3, target, headers, viewer = { enlarge: null, atEnd: false }) {
-  const declared = headers.get('content-type') ?? '', type = mediaType(target.key, declared), name = target.key.split('/').pop();
+  const declared = headers.get('content-type') ?? '';
+  const type = mediaType(target.key, declared);
   const box = h('div', { class: 'preview' });
-  const frame = type === 'application/pdf';
-  if (frame && !s3.overrides && declared !== type) { // it could be HTML
-    box.append(h('p', { class: 'dim' }, 'There is no preview of this type.'));
-    return box;
-  }
-  const query = { ...target.query, 'response-content-type': type };
-  if (!frame) query['response-content-disposition'] = 'attachment'; // “Open in a new tab” must not run the scripts of an SVG
-  const src = type && s3.link({ ...target, query }, valid);
-  const failed = () => box.replaceChildren(h('p', { class: 'dim' }, 'This browser cannot show the object.'));
-  switch (type.split('/')[0]) {
-    case 'image': box.append(h('img', { src, alt: name, onerror: failed })); break;
-    case 'audio': box.append(h('audio', { src, controls: true, preload: 'metadata', 'aria-label': name, onerror: failed })); break;
-    case 'video': box.append(h('video', { src, controls: true, preload: 'metadata', 'aria-label': name, onerror: failed })); break;
-    case 'application': box.append(h('iframe', { src, title: name })); break;
-    default: showText(s3, target, headers, box, viewer);
-  }
+  const couldBeHTML = type === 'application/pdf' && !s3.overrides && declared !== type;
+  const showIfPicture = bytes => {
+    const found = pictureType(bytes);
+    if (found) box.replaceChildren(media(s3, target, found));
+    return Boolean(found);
+  };
+  if (couldBeHTML) box.append(h('p', { class: 'dim' }, 'There is no preview of this type.'));
+  else if (type) box.append(media(s3, target, type));
+  else showText(s3, target, headers, box, viewer, showIfPicture);
   return box;
+}
+
+/** Returns the element for a picture, a sound, a video or a PDF file. */
+function media(s3, target, type) {
+  const name = target.key.split('/').pop();
+  const query = { ...target.query, 'response-content-type': type };
+  if (type === 'application/pdf') return h('iframe', { src: s3.link({ ...target, query }, valid), title: name });
+
+  query['response-content-disposition'] = 'attachment'; // “Open in a new tab” must not run the scripts of an SVG
+  const src = s3.link({ ...target, query }, valid);
+  const onerror = event => event.target.replaceWith(h('p', { class: 'dim' }, 'This browser cannot show the object.'));
+  if (type.startsWith('image/')) return h('img', { src, alt: name, onerror });
+  const player = type.startsWith('audio/') ? 'audio' : 'video';
+  return h(player, { src, controls: true, preload: 'metadata', 'aria-label': name, onerror });
 }

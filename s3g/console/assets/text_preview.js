@@ -6,9 +6,10 @@ import { readText } from './read_text.js';
 
 /**
  * Shows an object in a box if it is text. viewer.enlarge opens the larger view, where there is one. viewer.atEnd
- * remembers the user's choice, so that the end of a growing log stays in view.
+ * remembers the user's choice, so that the end of a growing log stays in view. showOther gets the first bytes of an
+ * object that is no text, and reports whether it has shown the object.
  */
-export function showText(s3, target, headers, box, viewer) {
+export function showText(s3, target, headers, box, viewer, showOther) {
   const { enlarge } = viewer;
   const namedJSON = /\.json(\.gz)?$/i.test(target.key) || /json/i.test(headers.get('content-type'));
   const say = text => h('p', { class: 'dim' }, text);
@@ -30,6 +31,8 @@ export function showText(s3, target, headers, box, viewer) {
     end.ariaPressed = String(atEnd);
     note.textContent = '';
     if (part instanceof Error) return content.replaceChildren(problem(part, () => show(atEnd)));
+    const isStoredBeginning = !part.unpacked && (part.whole || !atEnd);
+    if (part.text === null && isStoredBeginning && showOther(part.bytes)) return;
     if (part.text === null) return content.replaceChildren(say('There is no preview of this type.'));
     if (!part.bytes.length) return content.replaceChildren(say('The object is empty.'));
 
