@@ -107,7 +107,9 @@ func (s *followers) add(o *request.Outcome, secure bool) {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if row.Failed && !row.OfConsole { // the console asks for many settings that do not exist
+	// The console asks for many settings that do not exist, and mounts break off a download at each seek.
+	isRoutine := row.OfConsole || o.ClientHasGone()
+	if row.Failed && !isRoutine {
 		if len(s.failures) == keptFailures {
 			s.failures = slices.Delete(s.failures, 0, 1)
 		}

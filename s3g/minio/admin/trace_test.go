@@ -39,7 +39,15 @@ func earlierLines(t *testing.T, s3 *s3raw.Client, query string) (earlier []strin
 func TestConsoleTraceBeginsWithTheLastFailures(t *testing.T) {
 	s3 := s3raw.New(ozonetest.Start(t).Endpoint())
 	s3.MustPut(t, "/photos", nil)
+	s3.MustPut(t, "/photos/film", make([]byte, 32<<20))
 	for i := range 120 {
+		if i == 50 { // as a mount does at a seek
+			download, err := s3.Open(t.Context(), "GET", "/photos/film", nil, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = download.Body.Close()
+		}
 		s3.Do(t.Context(), "GET", fmt.Sprintf("/photos/absent-%03d?a=CONFIDENTIAL", i), nil, "Other", "CONFIDENTIAL")
 	}
 	s3.Do(t.Context(), "GET", "/photos/a%3FX-Amz-Signature=CONFIDENTIAL", nil)
