@@ -131,7 +131,7 @@ func (k *ConditionKeys) globalValues(name string) []string {
 func operationsWithKey(name string) []string {
 	writes := []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
 	switch {
-	case name == "s3:prefix", name == "s3:delimiter", name == "s3:max-keys":
+	case isListingKey(name):
 		return []string{"ListObjects", "ListObjectsV2", "ListObjectVersions", "ListMultipartUploads", "DownloadArchive",
 			"UndoChanges"}
 	case name == "s3:if-match", name == "s3:if-none-match":
@@ -156,11 +156,19 @@ func operationsWithKey(name string) []string {
 	return nil
 }
 
+func isListingKey(name string) bool {
+	return name == "s3:prefix" || name == "s3:delimiter" || name == "s3:max-keys"
+}
+
 // s3Values returns the values of a condition key that begins with "s3:", or nil if the request does not have the key.
 func (k *ConditionKeys) s3Values(name string) []string {
 	r := k.R
 	operations := operationsWithKey(name) // nil if all operations have the key
 	if operations != nil && !slices.Contains(operations, r.Operation()) {
+		return nil
+	}
+	// An object in a listing, a zip file or an undo needs the same rights as in a request of its own.
+	if isAboutObject := k.ref.Key != ""; isAboutObject && isListingKey(name) {
 		return nil
 	}
 	if strings.HasPrefix(name, "s3:x-amz-") {
