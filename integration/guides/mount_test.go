@@ -34,6 +34,8 @@ func TestMountGuide(t *testing.T) {
 		t.Run(program, func(t *testing.T) {
 			m := newMount(t, program)
 			m.must("echo content > plain")
+			const likeRsync = `for i in $(seq 20); do echo $i > .$i; touch -d 2020-01-02 .$i; mv .$i copied$i; done`
+			m.must(likeRsync)
 			for _, feature := range mountFeatures {
 				if _, err := m.try(feature.change); err != nil && program == "goofys" { // it may have crashed
 					check(t, exec.Command("fusermount3", "-uz", m.home+"/bucket1").Run())
@@ -41,7 +43,7 @@ func TestMountGuide(t *testing.T) {
 				}
 			}
 			m.remount()
-			m.must("grep content plain")
+			m.must("grep content plain; test $(cat copied* | wc -l) = 20")
 			for name, feature := range mountFeatures {
 				row := regexp.MustCompile(`\| ` + name + ` \|(.*)`).FindSubmatch(page)[1]
 				promised := strings.Split(string(row), "|")[column] == " yes "
@@ -96,6 +98,9 @@ func (m *mount) must(script string) string {
 }
 
 func (m *mount) remount() {
+	testenv.Eventually(m.T, "rclone has uploaded its cache", func() bool {
+		return m.must(`grep -rs '"Dirty": true' ~/.cache || true`) == ""
+	})
 	m.must("cd; sync ~/bucket1; fusermount3 -u ~/bucket1; rm -rf ~/.cache")
 	m.must(m.command)
 }
