@@ -15,9 +15,9 @@ import (
 // expiry of the history, the release of its locks, the rewrap of data keys, and the parts of uploads, which are no
 // versions, have writers of their own.
 var (
-	changeFiles = []string{"om/state/change.go", "om/state/change_rows.go", "om/state/past_keep.go",
+	changeFiles = []string{"om/state/change.go", "om/state/change_rows.go", "om/state/history_keep.go",
 		"om/state/change_data_keys.go"}
-	pastFiles  = append([]string{"om/state/past_drop.go"}, changeFiles...)
+	pastFiles  = append([]string{"om/state/history_drop.go"}, changeFiles...)
 	blockFiles = []string{"om/state/block_references.go"}
 )
 

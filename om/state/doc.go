@@ -9,6 +9,21 @@
 // handlers.go lists the handler of each request. Handlers check everything before they write, so an error
 // response means that nothing has changed.
 //
+// # Files
+//
+// Begin with apply.go and handlers.go. Then read commit_key.go, and change.go, through which every change of a version
+// passes. The other files fall into these groups:
+//
+//   - Objects: *_key.go, delete_keys.go, append.go, *upload.go, list_*.go, *version*.go, tags.go, acl.go.
+//   - What can refuse a write: premises.go, object_lock.go, quota.go, limits.go.
+//   - Buckets and volumes: bucket*.go, volume.go, *usage.go.
+//   - Blocks and where they are: *block*.go, layout.go, *containers.go, datanodes.go.
+//   - Soft delete, snapshots, forks and undo: history_*.go, beginning with history_keep.go and history_read.go.
+//   - Users and secrets: user.go, access_keys.go, iam_*.go, sealed_secrets.go, token_keys.go.
+//   - What a stolen key has changed: open*.go, label_changes.go, lock_extensions.go.
+//   - Work for background tasks: replication_*.go, store_events.go, backup_*.go, mend.go.
+//   - The log itself: repeated_requests.go, cluster_id_and_level.go, after_recovery.go.
+//
 // # Blocks
 //
 // Every block of a committed key or part has a row with the number of its references, and one row
