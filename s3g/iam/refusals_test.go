@@ -23,7 +23,8 @@ func checkRefusals(t *testing.T, code string, rows map[string][]string) {
 			for pick, want := range map[string]string{"$1": code, "$2": ""} {
 				a := newAccount(t)
 				for i, step := range steps {
-					if step = choice.ReplaceAllString(step, pick); i == len(steps)-1 {
+					step = choice.ReplaceAllString(step, pick)
+					if i == len(steps)-1 {
 						a.expect(step, want)
 					} else if step != "" {
 						a.must(step)
