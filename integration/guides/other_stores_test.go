@@ -37,6 +37,28 @@ func section(t *testing.T, page, heading string) string {
 	return content
 }
 
+// chapters returns a page from the heading first up to the heading next. An empty heading means the top or the end.
+func chapters(t *testing.T, page, first, next string) string {
+	t.Helper()
+	content, err := os.ReadFile("../../docs/" + page)
+	check(t, err)
+	text := string(content)
+	position := func(heading string) int {
+		at := strings.Index(text, "# "+heading+"\n")
+		if at < 0 {
+			t.Fatalf("%s has no heading %q", page, heading)
+		}
+		return at
+	}
+	if first != "" {
+		text = text[position(first):]
+	}
+	if next != "" {
+		text = text[:position(next)]
+	}
+	return text
+}
+
 // save writes the examples of a page in one language to a file.
 func (r *tutorialReader) save(file, page, language string) {
 	r.do("cat > " + file + " <<'END'\n" + codeBlocks(r.t, "../../docs/"+page, language) + "END")
