@@ -21,7 +21,7 @@
 //
 //   - The files of om are real, because badger and raft-wal use the operating system directly. An om can be killed,
 //     but it cannot lose power, and its disk cannot hang. The tests of integration/disks and om/raftnode do that.
-//   - Labels, keys and the journal are real files too, see docs/decisions/2026-12-31-one-assembly.md.
+//   - Labels, keys and the journal are real files too, see standalone/DESIGN.md.
 //   - A paused server neither sends, receives nor uses its disk, but its timers go on. The tests of lin and chaos
 //     stop real processes.
 //   - All servers have the same clock.

@@ -25,7 +25,7 @@ import (
 )
 
 // collector sends spans over OTLP/HTTP. It implements otlptrace.Client. The one of OpenTelemetry
-// brings gRPC along: see docs/decisions/2026-12-21-traces-without-grpc.md.
+// brings gRPC along, which adds 5 MB to each program.
 type collector struct {
 	url     *url.URL
 	headers http.Header
