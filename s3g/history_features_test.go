@@ -18,7 +18,7 @@ import (
 )
 
 // These tests show what undo, snapshots and forks mean for the other features.
-// docs/reference/undo.md and docs/limits.md describe it.
+// docs/guides/undo.md and docs/limits.md describe it.
 
 // fork creates the bucket "fork" from a snapshot of "bucket".
 func (w *town) fork(snapshot string) {

@@ -18,7 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
-// The model follows docs/reference/undo.md. It knows nothing of om's tables: a bucket is a map, and a snapshot a copy
+// The model follows docs/guides/undo.md. It knows nothing of om's tables: a bucket is a map, and a snapshot a copy
 // of it.
 
 // modelObject is what a key has. stay identifies the time for which it is there, and write the PUT that it comes from.
