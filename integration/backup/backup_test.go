@@ -99,7 +99,7 @@ func (p *photos) check(endpoint string) {
 	}
 }
 
-// TestFireOnOneMachine follows docs/guides/restore.md in secure mode: six disks are backed up to a folder and lost, and
+// TestFireOnOneMachine follows docs/guides/backup.md in secure mode: six disks are backed up to a folder and lost, and
 // are restored onto four.
 func TestFireOnOneMachine(t *testing.T) {
 	t.Parallel()

@@ -66,8 +66,8 @@ func (r *tutorialReader) save(file, page, language string) {
 
 func TestPolicyForTheBackup(t *testing.T) {
 	r := twoSites(t)
-	r.save("backup.json", "reference/backup.md", "json")
-	r.followText(section(t, "reference/backup.md", "Permissions for the backup bucket"))
+	r.save("backup.json", "guides/backup.md", "json")
+	r.followText(section(t, "guides/backup.md", "Permissions for the backup bucket"))
 	r.do(`ozone mc mb --with-lock site2/backups store/photos
 		head -c 20M /dev/urandom | ozone mc pipe store/photos/large
 		export OZONE_BACKUP_PASSWORD=a-long-backup-password

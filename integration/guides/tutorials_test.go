@@ -39,7 +39,7 @@ func TestProductionTutorial(t *testing.T) {
 	r.do("ozone admin disk list | grep 'disk5 .* ok'")
 
 	r.do("systemctl stop ozone; on_machine 2; unset OZONE_BACKUP_TO OZONE_BACKUP_PASSWORD")
-	r.follow("guides/restore.md")
+	r.followText(chapters(t, "guides/backup.md", "Restore after a total loss", ""))
 	r.run("https://KEY:SECRET@backup.example.com", repository, "127.0.0.1:9100", r.address(),
 		"--at 10:05", "--at before-the-attack", "--since 10:05", "--since $compromise",
 		"ozone backup resume", "until ozone backup resume; do sleep 1; done") // as the page says
@@ -53,7 +53,7 @@ func TestBackupAndUndoGuides(t *testing.T) {
 		mkdir /mnt/usb
 		ozone mc mb s3/photos s3/cache s3/customers
 		echo 'Hello, world' | ozone mc pipe s3/photos/holiday/hello.txt`)
-	r.follow("guides/backup.md")
+	r.followText(chapters(t, "guides/backup.md", "Back up to a disk", "Restore after a total loss"))
 
 	r.do(`ozone mc admin user add s3 alice alice-password
 		ozone mc admin policy attach s3 readwrite --user alice
@@ -102,7 +102,7 @@ func TestSeparateServersTutorial(t *testing.T) {
 	for _, server := range []string{"ozone.om", "hdds.datanode", "ozone.s3g.webadmin"} {
 		set(server+".http-address", "127.0.0.1:0")
 	}
-	r.follow("tutorials/separate-servers.md")
+	r.follow("guides/operate.md")
 	r.run("</configuration>", settings.String()+"</configuration>", "node$N", "127.0.0.1",
 		"node1:9878", "${gateway[1]}", "node1:9862", r.address(), "node2:9862", r.address(), "node3:9862", r.address())
 }
