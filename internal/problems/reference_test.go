@@ -16,8 +16,8 @@ const introduction = `# Problems
 <!-- Generated from internal/problems by "go test ./internal/problems -update". -->
 
 These are all problems that the store reports: in "ozone admin status", the console, the log and the ` +
-	`[metric for alerts](monitoring.md#alerts). Each heading is a *kind*, which programs can rely on. The status ` +
-	`adds the paths, host names and commands of your store.
+	`[metric for alerts](../guides/monitoring.md#alerts). Each heading is a *kind*, which programs can rely on. ` +
+	`The status adds the paths, host names and commands of your store.
 
 An **error** affects objects now. A **warning** should be repaired soon.
 
