@@ -33,7 +33,7 @@ The ways to start differ only in their defaults. ` + "`ozone server`" + ` and ` 
 
 Sizes are written as ` + "`4096`, `512KB`, `4MB`" + `, times as ` + "`500ms`, `30s`, `7d`" + `, lists with commas.
 
-The [unstable settings](#unstable-settings) at the end are for tuning and tests. All others keep their meaning [within a major version](../releases.md#what-a-version-promises).
+The [unstable settings](#unstable-settings) at the end are for tuning and tests. All others keep their meaning [within a major version](../guides/upgrade.md#what-a-version-promises).
 
 ## The most important settings
 | to | set |
@@ -42,7 +42,7 @@ The [unstable settings](#unstable-settings) at the end are for tuning and tests.
 | choose the administrator | ` + "`mini.s3g.root.access.key` and `mini.s3g.root.secret.key`" + ` |
 | choose where the metadata server stores the metadata | ` + "`ozone.metadata.dirs`" + ` |
 | choose the disks of a datanode | ` + "`hdds.datanode.dir`" + ` |
-| tell all servers where the metadata server is | ` + "`ozone.om.address`" + `, or [the settings of three metadata servers](../tutorials/separate-servers.md#2-configure-the-machines) |
+| tell all servers where the metadata server is | ` + "`ozone.om.address`" + `, or [the settings of three metadata servers](../guides/operate.md#2-configure-the-machines) |
 | choose the number of copies | ` + "`ozone.server.default.replication`" + ` |
 | change the address of S3 | ` + "`ozone.s3g.http-address`" + ` |
 | use [HTTPS](../guides/https.md) | ` + "`mini.s3g.tls.cert.file` and `mini.s3g.tls.key.file`" + ` |
