@@ -35,6 +35,8 @@ func TestDocuments(t *testing.T) {
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			after := map[string]string{"docs/guides/iceberg.md": afterIceberg}[page]
+			stop := map[string]string{"docs/guides/encryption.md": vaultChapter}[page] // TestVaultGuide runs the rest
+			commands := codeBlocksIn(t, page, chapters(t, strings.TrimPrefix(page, "docs/"), "", stop), "sh")
 			conf, data := t.TempDir(), t.TempDir()
 			options := []ozonetest.Option{ozonetest.DataDir(data)}
 			if before != "" {
@@ -49,7 +51,7 @@ func TestDocuments(t *testing.T) {
 			script := strings.NewReplacer("$PWD/bin", bin, "http://localhost:9878", store.Endpoint(),
 				"http://localhost:9000", store.Endpoint(),
 				".localhost:9878", ".localhost"+strings.TrimPrefix(store.Endpoint(), "http://127.0.0.1"),
-				"ofs://localhost/", "ofs://"+store.OMAddress()+"/").Replace("set -eux\n" + before + codeBlocks(t, "../../"+page, "sh") + after)
+				"ofs://localhost/", "ofs://"+store.OMAddress()+"/").Replace("set -eux\n" + before + commands + after)
 			cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
 			cmd.Dir = "../.."
 			cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "OZONE_CONF_DIR="+conf, "HOME="+conf)

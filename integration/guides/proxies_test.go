@@ -99,8 +99,14 @@ func codeBlocks(t *testing.T, page, language string) string {
 	t.Helper()
 	text, err := os.ReadFile(page)
 	check(t, err)
+	return codeBlocksIn(t, page, string(text), language)
+}
+
+// codeBlocksIn is like codeBlocks for a text that is a part of the page.
+func codeBlocksIn(t *testing.T, page, text, language string) string {
+	t.Helper()
 	var code strings.Builder
-	for _, rest := range strings.Split(string(text), "\n```"+language+"\n")[1:] {
+	for _, rest := range strings.Split(text, "\n```"+language+"\n")[1:] {
 		block, _, _ := strings.Cut(rest, "```")
 		code.WriteString(block)
 	}

@@ -40,6 +40,9 @@ func TestEverySecretCanBeChanged(t *testing.T) {
 	r.run("https://KEY:SECRET@backup.example.com", repository, "127.0.0.1:9100", r.address())
 }
 
+// vaultChapter is the heading at which the guide to encryption begins to need Vault.
+const vaultChapter = "Keep keys in Vault"
+
 func TestVaultGuide(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("bao"); err != nil {
@@ -59,7 +62,7 @@ func TestVaultGuide(t *testing.T) {
 			echo second | ozone mc pipe s3/photos/a
 		}
 		await_status() { until ozone admin status | grep "$1"; do sleep 0.5; done; }`)
-	r.follow("guides/vault.md")
+	r.followText(chapters(t, "guides/encryption.md", vaultChapter, ""))
 	r.do(`ozone mc cat s3/photos/a | grep second
 		ozone mc cat s3/photos/.snapshot/monday/a | grep first
 		bao token lookup $(cat /etc/ozone/vault-token) | grep last_renewal
