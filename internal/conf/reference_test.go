@@ -25,7 +25,7 @@ Keys have the same names as in Apache Ozone. Keys that Ozone does not have begin
 2. an argument of any program: ` + "`-D ozone.om.address=om.example.com`" + `
 3. an environment variable: ` + "`OZONE-SITE.XML_ozone.om.address=om.example.com`" + `
 4. ` + "`ozone-site.xml`" + ` in the directory ` + "`OZONE_CONF_DIR`" + `, or the file given with ` + "`--conf`" + `. ` + "`ozone genconf DIR`" + ` writes a template
-5. [MinIO's variables](minio.md#environment-variables), for ` + "`ozone server`" + `
+5. [MinIO's variables](../guides/minio.md#environment-variables), for ` + "`ozone server`" + `
 
 The ways to start differ only in their defaults. ` + "`ozone server`" + ` and ` + "`ozone local run`" + ` listen on 127.0.0.1 and log less, but ` + "`ozone server`" + ` has secure mode, and S3 at port 9000 of all interfaces.
 

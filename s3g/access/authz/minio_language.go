@@ -10,7 +10,7 @@ import (
 // statements are not rewritten: each is asked what MinIO would ask for the same request.
 //
 // Invariant: a statement allows nothing that gives more power than it does on MinIO, and denies at least as much.
-// docs/reference/minio.md lists where it allows less.
+// docs/guides/minio.md lists where it allows less.
 
 // MinIOVersion is the element Version of policies in MinIO's language. So the language is part of the text, and
 // stays with it wherever the policy is stored, copied or edited.

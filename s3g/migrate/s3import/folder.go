@@ -251,7 +251,7 @@ func (im *importer) reportServerSettings(dir miniodisk.Folder) {
 			reason += " to " + printable(value)
 		}
 		im.reportUnfixable(Difference{Kind: Unsupported, Subject: "server setting " + name,
-			Reason: reason + ", but here only variables count (docs/reference/minio.md)"})
+			Reason: reason + ", but here only variables count (docs/guides/minio.md)"})
 	}
 }
 

@@ -190,7 +190,7 @@ func probes() []probe {
 	return append(all, probe{"PUT " + adminPath + "update-group-members", `{"group":"missing","members":["nobody"],"isRemove":true}`, nil})
 }
 
-// allowsLess is the list in docs/reference/minio.md: the probes that may be refused here although MinIO allows them,
+// allowsLess is the list in docs/guides/minio.md: the probes that may be refused here although MinIO allows them,
 // each with what the policies must contain for that.
 var allowsLess = []struct{ reason, probe, policies string }{
 	{"A Deny holds for every action that it names", `versionId=|\?versions|\?acl`, `"Action":\[[^]]*(Version|\*)[^]]*\](,"Condition":\{[^}]*\}\})?,"Effect":"Deny"`},
@@ -503,7 +503,7 @@ func TestDecidesLikeMinIO(t *testing.T) {
 	}
 	n := len(sets) / 10 // creating keys is slow
 	compareAllWays(t, sets[:n], sets[n:6*n], sets[6*n:], exportOf(t, sets[n:]), there)
-	page, err := os.ReadFile("../../../docs/reference/minio.md")
+	page, err := os.ReadFile("../../../docs/guides/minio.md")
 	for _, l := range allowsLess {
 		if !bytes.Contains(page, []byte(l.reason)) {
 			t.Errorf("%q is not documented: %v", l.reason, err)

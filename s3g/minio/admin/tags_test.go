@@ -85,7 +85,7 @@ func (e *endpoint) tagAnswers() (lines []string) {
 	return lines
 }
 
-// mayAllowLess reports whether the fourth or the fifth reason in docs/reference/minio.md applies.
+// mayAllowLess reports whether the fourth or the fifth reason in docs/guides/minio.md applies.
 func mayAllowLess(condition string, p probe) bool {
 	writesTags := p.request == "PUT /two/new" || slices.Contains(p.header, "REPLACE")
 	readsTags := regexp.MustCompile(`^(GET|HEAD) /locked/tagged(\?tagging)?$`).MatchString(p.request)

@@ -34,7 +34,7 @@ func UnavailableFeatures() []Unavailable {
 			Advice: `objects are verified in the background; "ozone admin status" shows problems`},
 		{Commands: "admin config", Operations: "config,get-config-kv,help-config-kv,set-config-kv,del-config-kv",
 			Advice: `settings, also the targets of notifications, are arguments and variables of the server: ` +
-				`docs/reference/minio.md; "ozone getconf" shows them`},
+				`docs/guides/minio.md; "ozone getconf" shows them`},
 		{Commands: "admin service", Operations: "service",
 			Advice: `restart the process, its container or its systemd unit; "ozone admin status" shows the servers`},
 		{Commands: "admin profile", Operations: "profile",

@@ -16,7 +16,7 @@ func adviceForCommands() map[string]string {
 		"ratis":       `"ozone admin om" manages the group of metadata servers`,
 		"dtutil":      `access keys take the place of delegation tokens: "ozone s3 getsecret"`,
 		"interactive": `run commands from your shell; "ozone completion" completes them there`,
-		"auditparser": `the lines of the audit log are JSON: docs/reference/access.md`,
+		"auditparser": `the lines of the audit log are JSON: docs/guides/access.md`,
 		"dfs":         `use "ozone fs"`,
 		"status":      `use "ozone admin status"`,
 		"minio":       `use "ozone server"`,

@@ -82,13 +82,13 @@ func TestCertificatesInTheConfigDir(t *testing.T) {
 }
 
 func TestIgnoredFlagsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/minio.md")
+	page, err := os.ReadFile("../../../../docs/guides/minio.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range ignoredFlags() {
 		if !strings.Contains(string(page), "`--"+f.name+"`") {
-			t.Errorf("docs/reference/minio.md does not name --%s", f.name)
+			t.Errorf("docs/guides/minio.md does not name --%s", f.name)
 		}
 	}
 }

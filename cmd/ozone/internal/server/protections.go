@@ -19,9 +19,9 @@ var protections = []struct {
 	{"MINIO_KMS_AUTO_ENCRYPTION", isOff, `encrypt each bucket with "mc encrypt set sse-s3"`},
 	{"MINIO_KMS_KES_ENDPOINT", isOff, "use MINIO_KMS_SECRET_KEY or Vault (docs/guides/encryption.md)"},
 	{"MINIO_KMS_SERVER", isOff, "use MINIO_KMS_SECRET_KEY or Vault (docs/guides/encryption.md)"},
-	{"MINIO_POLICY_PLUGIN_URL", isOff, "write the plugin's rules as policies (docs/reference/minio.md)"},
-	{"MINIO_POLICY_OPA_URL", isOff, "write the plugin's rules as policies (docs/reference/minio.md)"},
-	{"MINIO_AUDIT_KAFKA_ENABLE", isOff, "send the audit log to a webhook or a file (docs/reference/access.md)"},
+	{"MINIO_POLICY_PLUGIN_URL", isOff, "write the plugin's rules as policies (docs/guides/minio.md)"},
+	{"MINIO_POLICY_OPA_URL", isOff, "write the plugin's rules as policies (docs/guides/minio.md)"},
+	{"MINIO_AUDIT_KAFKA_ENABLE", isOff, "send the audit log to a webhook or a file (docs/guides/access.md)"},
 	{"MINIO_AUDIT_WEBHOOK_CLIENT_CERT", isOff, "authenticate with MINIO_AUDIT_WEBHOOK_AUTH_TOKEN"},
 	{"MINIO_WORM", isOff, `create buckets with "mc mb --with-lock"`},
 }
