@@ -103,7 +103,7 @@ func TestLiveRequests(t *testing.T) {
 	b.sees("ClientDisconnected The client has closed the connection")
 
 	b.execute("dispatchEvent(new Event('pagehide'))")
-	b.sees("The stream broke")
+	b.sees("The connection was lost at")
 	b.sees("Live")
 	b.click("Buckets")
 	b.follows("traceSignal.aborted")
@@ -112,7 +112,7 @@ func TestLiveRequests(t *testing.T) {
 	b.click("Requests")
 	b.sees("dropped 7 requests")
 	b.sees("photos/large")
-	b.sees("while you were on other pages")
+	b.sees("that you spent on other pages")
 }
 
 func TestReasonsOfRefusedRequests(t *testing.T) {

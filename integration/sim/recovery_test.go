@@ -184,7 +184,7 @@ func TestRestoreNeedsAdoption(t *testing.T) {
 		c.start(oms...)
 		time.Sleep(time.Minute)
 		c.refused(c.get(c.admin, "early"), ompb.AdoptCommand)
-		c.wantProblem("om2", "The datanodes do not follow this metadata")
+		c.wantProblem("om2", "The datanodes do not accept this metadata")
 		c.statusThrough(c.newClient("operator", "om2")).Follow(c.t,
 			advice.Quotes{"metadata-not-followed": ompb.AdoptCommand}, func() { c.mustAdopt(len(datanodes)) })
 		c.kill(servers...)
@@ -531,7 +531,7 @@ func TestDatanodesAppearAfterAll(t *testing.T) {
 		c.heal()
 		time.Sleep(10 * time.Second)
 		c.want("late")
-		c.wantProblem("om3", "The datanodes do not follow this metadata")
+		c.wantProblem("om3", "The datanodes do not accept this metadata")
 	})
 }
 

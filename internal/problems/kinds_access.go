@@ -39,7 +39,7 @@ var accessEntries = [...]Entry{{
 }, {
 	Kind:     HTTPSLost,
 	Severity: Warning,
-	Title:    "The store had HTTPS, and has started without it",
+	Title:    "The store has started without HTTPS, which it used before",
 	Meaning:  "Clients that use HTTPS fail, and the others send their data unencrypted.",
 	Advice: Say("Install the certificate again (docs/guides/https.md), and restart. If you want plain HTTP, run: "+
 		"%s", Command("ozone admin forget-https")),
@@ -55,7 +55,7 @@ var accessEntries = [...]Entry{{
 }, {
 	Kind:     VaultAccessExpiring,
 	Severity: Warning,
-	Title:    "Access to Vault is about to end",
+	Title:    "Access to Vault expires soon",
 	Meaning:  "Without Vault, objects with aws:kms cannot be read or written.",
 	Advice: Say("Write a new token into the file: a periodic one with Vault's default policy is renewed for ever. " +
 		"Replace a certificate in Vault. The gateways need no restart."),
@@ -86,7 +86,7 @@ var accessEntries = [...]Entry{{
 }, {
 	Kind:     SignOnFailing,
 	Severity: Warning,
-	Title:    "The identity provider cannot be read, or refuses this store",
+	Title:    "The identity provider is unreachable or rejects this store",
 	Meaning:  "People and programs cannot use single sign-on. Existing sessions and access keys still work.",
 	Advice: Say("Repair the provider. Or correct the config URL, the client id and the client secret " +
 		"(MINIO_IDENTITY_OPENID_* or mini.s3g.openid.*), or copy a private certificate to certs/CAs, and " +

@@ -30,7 +30,7 @@ var dataEntries = [...]Entry{{
 }, {
 	Kind:     MetadataNotFollowed,
 	Severity: Error,
-	Title:    "The datanodes do not follow this metadata",
+	Title:    "The datanodes do not accept this metadata",
 	Meaning:  "The metadata server that gave this status serves no clients.",
 	Advice:   Say("See docs/guides/metadata-recovery.md."),
 }, {
@@ -61,7 +61,7 @@ var dataEntries = [...]Entry{{
 	Severity: Error,
 	Counts:   "object",
 	Title:    "cannot be read",
-	Meaning:  "The disks in reach do not have all of their data.",
+	Meaning:  "The reachable disks do not have all of their data.",
 	Advice: Say("If a disk was taken away, bring it back. Restore the objects from a copy, or delete them, only "+
 		"if their disks are lost: either step replaces or removes what those disks have. %q lists all of the "+
 		"objects.", Command("ozone admin container report")),
@@ -69,7 +69,7 @@ var dataEntries = [...]Entry{{
 	Kind:     HistoryUnreadable,
 	Severity: Error,
 	Title:    "Data in the undo history, in snapshots or in unfinished uploads cannot be read",
-	Meaning: "The disks in reach do not have all data of an earlier version or a part of these keys. Their " +
+	Meaning: "The reachable disks do not have all data of an earlier version or a part of these keys. Their " +
 		"other versions may be intact.",
 	Advice: Say("If a disk is missing, bring it back. Otherwise this message ends when the lost versions leave "+
 		"the undo window and the snapshots, or their uploads are aborted. A purge ends it sooner, but also erases "+
@@ -79,7 +79,7 @@ var dataEntries = [...]Entry{{
 	Kind:     ContainersUnreadable,
 	Severity: Error,
 	Counts:   "container",
-	Title:    "without a good copy in reach",
+	Title:    "without a reachable intact copy",
 	Meaning:  "Some objects cannot be read, because too few of their copies or shards are available.",
 	Advice:   Say("%q shows which containers are affected.", Command("ozone admin container report")),
 	Causes:   lostHardware(),
@@ -95,7 +95,7 @@ var dataEntries = [...]Entry{{
 	Kind:     MetadataContradiction,
 	Severity: Error,
 	Counts:   "block",
-	Title:    "about which the metadata contradicts itself",
+	Title:    "with inconsistent metadata",
 	Meaning: "The metadata server's records disagree about whether objects use these blocks, so the blocks are " +
 		"kept and can still be read. The cause is a bug or damaged metadata.",
 	Advice: Say("Keep the present backups of the metadata, run %q, and report this as a bug, with the list of the "+

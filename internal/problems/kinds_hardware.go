@@ -36,7 +36,7 @@ var hardwareEntries = [...]Entry{{
 	Severity: Error,
 	Counts:   "disk",
 	Title:    "lost",
-	Meaning: "That is more than the store is laid out for, so these disks may have the only copies of some " +
+	Meaning: "That is more than the store tolerates, so these disks may have the only copies of some " +
 		"objects.",
 	Advice: Say("Keep these disks, and do not erase them. Mount them again, if necessary after a repair of the "+
 		"file system. Those that are read-only are still read: %q saves their data.",
@@ -106,7 +106,7 @@ var hardwareEntries = [...]Entry{{
 	Severity: Warning,
 	Counts:   "datanode",
 	Title:    "down",
-	Meaning: "Their copies are out of reach. After some minutes, they are made again from others, if there are " +
+	Meaning: "Their copies are unreachable. After some minutes, they are made again from others, if there are " +
 		"any.",
 	Advice: Say("Start them again. If a disk or machine was replaced, wait until its data has been copied, and "+
 		"run %q. Without that command, the old datanode is listed for a week by default.",
@@ -206,7 +206,7 @@ var hardwareEntries = [...]Entry{{
 	Kind:     ShardsConcentrated,
 	Severity: Warning,
 	Counts:   "container",
-	Title:    "not spread yet",
+	Title:    "not yet spread over enough machines or racks",
 	Meaning: "One machine or rack has more copies or shards of these than necessary. While it is down, objects " +
 		"have less redundancy than planned, or cannot be read.",
 	Advice: Say("Wait while this number falls: the data move by themselves. If it stays, too few other disks have " +

@@ -26,10 +26,10 @@ var spaceEntries = [...]Entry{{
 	Meaning: "The metadata server refuses everything that needs more space, including deletions that it would " +
 		"have to keep for an undo.",
 	Advice: Say("Free space on this disk, or make it larger. If an attack has filled it, %q still works. Deleting "+
-		"objects is no quick way out: it takes more space here before it frees any.", Command("ozone undo")),
+		"objects does not help at once: it takes more space here before it frees any.", Command("ozone undo")),
 
 	AdviceForOneServer: Say("Free space on this disk, or restart the server with --metadata-dir and a folder on a "+
-		"disk that has space. If an attack has filled it, %q still works. Deleting objects is no quick way out: "+
+		"disk that has space. If an attack has filled it, %q still works. Deleting objects does not help at once: "+
 		"it takes more space here before it frees any.", Command("ozone undo")),
 }, {
 	Kind:     NoSpaceForJournal,
@@ -73,7 +73,7 @@ var spaceEntries = [...]Entry{{
 }, {
 	Kind:     WritesWaitForSpace,
 	Severity: Warning,
-	Title:    "Writes wait for space",
+	Title:    "Writes are waiting for free space",
 	Meaning:  "The disks are full, and the space of deleted objects is being freed.",
 	Advice:   Say("Wait some seconds."),
 	Causes:   []Kind{MetadataDiskFull, LowSpace},
@@ -87,7 +87,7 @@ var spaceEntries = [...]Entry{{
 }, {
 	Kind:     HistoryHeld,
 	Severity: Warning,
-	Title:    "Deleted and overwritten objects take space that is short",
+	Title:    "Space is low, and deleted or overwritten objects cannot be erased yet",
 	Meaning: "Those that were older than a day are kept for a day, even if writes fail. Those in snapshots " +
 		"stay until the snapshots are deleted.",
 	Advice: Say("If the changes were a mistake or an attack, run %q. Otherwise delete the snapshots that you do "+

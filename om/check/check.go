@@ -164,7 +164,7 @@ func checkAndMend(ctx context.Context, store Store,
 			if err := store.Mend(ctx, request); err != nil {
 				// The findings are still worth reporting, so this is only a warning. The report claims nothing as
 				// mended.
-				m.add(ompb.Finding_WARNING, KindUnchecked, "the rows could not be mended: %v", err)
+				m.add(ompb.Finding_WARNING, KindUnchecked, "the rows could not be repaired: %v", err)
 				return m, nil, nil
 			}
 		}

@@ -22,7 +22,7 @@ export function disks(app, all, changed) {
   const remove = d => ask({
     title: `Remove ${d.Path}?`, action: 'Remove', danger: true, submit: () => change({ remove: d.ID }),
     content: h('p', {}, d.State === 'lost' ?
-      'The store goes on with fewer disks. Keep this one until it is shown as removed.' :
+      'The store continues with fewer disks. Keep this one until it is shown as removed.' :
       'Its data are moved to the other disks first. Keep it until it is shown as removed.'),
   });
   const button = (label, d, run) => h('button', { type: 'button', class: 'quiet', 'aria-label': `${label} ${d.Path}`, onclick: run }, label);

@@ -144,7 +144,7 @@ function createSnapshot(app, bucket) {
 function deleteSnapshot(app, bucket, name) {
   ask({
     title: `Delete ${name}?`, action: 'Delete snapshot', danger: true,
-    content: h('p', {}, 'Objects that only this snapshot has will be gone for good. With access keys, it first stays for the undo window, and at least for a day.'),
+    content: h('p', {}, 'Objects that only this snapshot has will be deleted permanently. With access keys, it first stays for the undo window, and at least for a day.'),
     async submit() {
       await app.s3.send('DELETE', { bucket, query: { 'ozone-snapshot': name } });
       app.go({ bucket, view: 'history' });

@@ -97,7 +97,7 @@ function storage({ Replicated, Waiting, Encoded, Degraded, SavedBytes, ByScheme 
 function usedSpace({ Use: use }) {
   if (!use) return null;
   const rows = [['Objects', use.objects], ['History for undo and snapshots', use.history], ['Unfinished uploads', use.uploads],
-    ['Dead bytes, to be freed', use.dead], ['Metadata', use.metadata]];
+    ['Deleted data, not yet freed', use.dead], ['Metadata', use.metadata]];
   const all = rows.reduce((sum, [, bytes]) => sum + bytes, 0);
   return h('section', {}, h('div', { class: 'title' }, h('h2', {}, 'On the disks'), h('span', { class: 'dim' }, `${size(all)} with all copies and the metadata`)),
     h('div', { class: 'card' }, h('table', { class: 'list flow bars' },

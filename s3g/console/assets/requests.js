@@ -118,9 +118,9 @@ const day = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium' });
 const when = date => [clock.format(date), day.format(date) !== day.format() && h('small', {}, day.format(date))];
 
 const describeGaps = ({ missed, broken, wasClosed }) => [
-  wasClosed && 'Of the requests that arrived while you were on other pages, only the latest failures are here.',
+  wasClosed && 'For the time that you spent on other pages, only the latest failures are shown.',
   missed && `The gateway dropped ${count(missed, 'request')} from this list, because the page could not keep up.`,
-  broken && `The stream broke at ${clock.format(broken)}. Of the interruption, only the latest failures are here.`,
+  broken && `The connection was lost at ${clock.format(broken)}. Only the latest failures from that gap are shown.`,
 ].filter(Boolean).join(' ');
 
 /** Says why a request has failed, in plainer words where those of S3 do not help. */

@@ -156,7 +156,7 @@ const redundancy = () => ({
     if (chosen && !schemes.some(([name]) => name === Scheme)) return null;
     const { element, read } = radios('Erasure coding', [
       ['', 'As the store\'s default'], ['none', 'Off', Replication === 'ONE' ? 'Objects have one copy.' : 'Objects keep three copies.'],
-      ['auto', 'Automatic', 'As safe as three copies, with four disks or more'], ['chosen', 'A certain scheme'],
+      ['auto', 'Automatic', 'As safe as three copies, with four disks or more'], ['chosen', 'A specific scheme'],
     ], chosen ? 'chosen' : Scheme);
     const scheme = select(schemes, chosen ? Scheme : 'rs-4-2-1024k');
     const schemeField = field('Data and parity shards', scheme, 'The data survive the loss of as many disks as there are parity shards.');

@@ -117,7 +117,7 @@ func openFile(path string) (*os.File, int64, error) {
 	}
 	info, err := file.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = inFile(path, errors.New("it is no regular file"))
+		err = inFile(path, errors.New("it is not a regular file"))
 	}
 	if err != nil {
 		return nil, 0, errors.Join(err, file.Close())

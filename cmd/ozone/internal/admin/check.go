@@ -27,8 +27,8 @@ func newCheckCommand(s *cli.Session) *cobra.Command {
 		Use:   "check",
 		Short: "Check that the metadata agrees with itself and with the datanodes",
 		Long: `Check that the metadata agrees with itself, and that the datanodes have every block in its full
-redundancy. The store keeps serving. The check names the affected objects, mends what follows from
-other records, and deletes nothing. It also runs by itself once a week.
+redundancy. The store keeps serving. The check lists the affected objects, repairs what follows from
+other records, and deletes nothing. It also runs automatically once a week.
 
 The command fails if there is an ERROR or a WARNING. After an ERROR other than lost-blocks, the
 store deletes no bytes until a check finds none.

@@ -49,10 +49,10 @@ that still works is removed only when its data have been moved.
   ozone admin disk replace /disk2
   ozone admin disk replace /disk2 /disk6`,
 			func(args []string) (add, remove string) { return args[len(args)-1], args[0] }),
-		newDiskChangeCommand(s, "remove <folder>", "Go on with fewer disks",
-			`Go on with fewer disks. A disk that works is removed only when its data have been moved, which
-"ozone admin disk list" shows. A lost or read-only disk is listed as leaving until its data are
-rebuilt. Keep it until then.
+		newDiskChangeCommand(s, "remove <folder>", "Remove a disk without replacing it",
+			`Remove a disk without replacing it. A disk that works is removed only when its data have been
+moved, which "ozone admin disk list" shows. A lost or read-only disk is listed as leaving until its
+data are rebuilt. Keep it until then.
 
   ozone admin disk remove /disk3`,
 			func(args []string) (add, remove string) { return "", args[0] }),
@@ -262,8 +262,8 @@ func newDiskRecoverCommand(s *cli.Session) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "recover <folder...>",
-		Short: "Go on after half or more of the disks were lost for good",
-		Long: `Let a store start again after half or more of its disks were lost for good. Name the folders of
+		Short: "Recover after half or more of the disks were permanently lost",
+		Long: `Let a store start again after half or more of its disks were permanently lost. Give the folders of
 all disks that are left, while the server is stopped. If none of them has a copy of the metadata,
 --metadata names a directory that "ozone admin om restore" has made from a backup.
 

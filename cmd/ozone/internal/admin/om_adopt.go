@@ -20,8 +20,8 @@ func newOMAdoptCommand(s *cli.Session) *cobra.Command {
 	op := &ompb.AdoptDatanodes{}
 	cmd := &cobra.Command{
 		Use:   "adopt",
-		Short: "Make the datanodes follow a metadata server that was recovered or restored",
-		Long: `Make the datanodes follow a metadata server that was recovered or restored. Until then, that
+		Short: "Make the datanodes accept a metadata server that was recovered or restored",
+		Long: `Make the datanodes accept a metadata server that was recovered or restored. Until then, that
 server serves no clients, and the datanodes do not obey it. So metadata that is started by
 mistake, such as the copy from a test of a backup, does no harm.
 

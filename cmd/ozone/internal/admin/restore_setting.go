@@ -13,7 +13,7 @@ import (
 func newRestoreSettingCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore-setting <bucket> <setting> <change>",
-		Short: "Put back a setting that a revocation has listed",
+		Short: "Restore a setting that a revoked key has changed",
 		Long: `Give a setting of a bucket exactly the value that it had before a change, even if that value allows more.
 "ozone admin revoke" prints this command with the number of the change.
 

@@ -143,7 +143,7 @@ func TestRevokeNamesThePublicBucketsInWhichTheKeyHasWritten(t *testing.T) {
 	a.need(a.send(thief, "DELETE /reduced/b", ""))
 	a.need(a.send(thief, "PUT /private/a", "x"))
 	out := a.operator().ozone("admin revoke app --dry-run"+since, "", 0, "appended:", "uncovered:", "reduced:")
-	a.need(out, strings.Count(out, "may let strangers read") == 3)
+	a.need(out, strings.Count(out, "may let anyone read") == 3)
 }
 
 func TestRestoredTrustPolicyAdmitsNoNamesake(t *testing.T) {

@@ -35,7 +35,7 @@ Use the store from another terminal with any S3 client:
   aws --endpoint-url http://localhost:9878 s3 mb s3://photos
   aws --endpoint-url http://localhost:9878 s3 cp cat.jpg s3://photos/
 
-Look after it:
+Manage the store:
 
   ozone admin status                  show what needs attention
   ozone undo photos                   bring back deleted or overwritten objects

@@ -299,7 +299,7 @@ func (s *bucketSearch) result() []Finding {
 	found := slices.Concat(s.found, s.aclFindings(), s.tagFindings(), s.deferred)
 
 	if s.hasWrites && s.mayBePublic {
-		found = append(found, toCheck("the key may have written here, and a policy or an ACL may let strangers read; "+
+		found = append(found, toCheck("the key may have written here, and a policy or an ACL may let anyone read; "+
 			`"ozone undo" rolls the bucket back`))
 	}
 	// Past versions have been deleted or overwritten, but are still kept for "ozone undo".

@@ -65,7 +65,7 @@ func (t *trace) unverifiableSignIns(user entity) (found []Finding) {
 	}
 	// The credential is beyond our reach. It may be an account at an identity provider, or the root login that is
 	// configured in a gateway which is not running now.
-	return append(found, toResolve("%s: this is no user, access key or root of a running gateway; lock it out, "+
+	return append(found, toResolve("%s: this is not a user, access key or root of a running gateway; lock it out, "+
 		"and add --locked-out; if root has been renamed, revoke its present name", t.stolenName))
 }
 

@@ -41,7 +41,7 @@ type tracedRequest struct {
 func (s *session) newTraceCommand() *cobra.Command {
 	var verbose, onlyFailed bool
 	var path string
-	cmd := s.adminCommand("trace ALIAS", "Print the requests to a store as they end, until it is stopped",
+	cmd := s.adminCommand("trace ALIAS", "Print the requests to a store as they complete, until it is stopped",
 		func(ctx context.Context, a *adminAPI, _ []string) error {
 			// The store streams one JSON value for each request to S3; with "err", only for the failed ones.
 			query := url.Values{"s3": {"true"}, "err": {fmt.Sprint(onlyFailed)}}

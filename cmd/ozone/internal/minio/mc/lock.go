@@ -194,7 +194,7 @@ func (s *session) newLegalHoldCommand() *cobra.Command {
 			}
 			return s.print(document{"urlpath": t.String(), "legalhold": *status}, "%s %s\n", t, *status)
 		})
-	return group("legalhold", "Protect objects from deletion without an end",
+	return group("legalhold", "Protect objects from deletion with a legal hold",
 		change("set", "Protect objects", "set", minio.LegalHoldEnabled),
 		change("clear", "Remove the protection", "cleared", minio.LegalHoldDisabled), info)
 }
