@@ -196,8 +196,8 @@ var allowsLess = []struct{ reason, probe, policies string }{
 	{"A Deny holds for every action that it names", `versionId=|\?versions|\?acl`, `"Action":\[[^]]*(Version|\*)[^]]*\](,"Condition":\{[^}]*\}\})?,"Effect":"Deny"`},
 	{"A condition on the tags of an existing object", `copy|attributes|PUT .*\?tagging|\?acl`, "ExistingObjectTag"},
 	{"A condition on the tags of an existing object", `copy-of-tagged`, "RequestObjectTag"},
-	{"The resources of an Allow limit actions on quotas", "quota", `admin:(\*|GetBucketQuota)`},
-	{"The resources of an Allow of `*`", "", `"Action":\["\*"\],"Effect":"Allow"`},
+	{"A permission to manage quotas covers only", "quota", `admin:(\*|GetBucketQuota)`},
+	{"covers only the listed resources", "", `"Action":\["\*"\],"Effect":"Allow"`},
 }
 
 // endpoint is a store, MinIO or this one, with the buckets of the probes.
