@@ -186,3 +186,73 @@ func TestReadersRemindOMOfAllTheirBlocks(t *testing.T) {
 		}
 	})
 }
+
+// Each answer has right bytes and right checksums, but not in the form that was asked for.
+func TestMalformedAnswersOfADatanodeAreRefused(t *testing.T) {
+	const unit, length = 16, 4*16 + 5
+	data := testBytes(length, 1)
+	sums := crc32c.Units(nil, data, unit)
+	wanted := piece{block: &commonpb.Block{BlockLength: length, Crc32C: crc32c.Sum(data)}, from: unit + 1, to: 3 * unit}
+	for name, c := range map[string]struct {
+		start, end uint64
+		change     func(*dnpb.ReadResponse)
+		accepted   bool
+	}{
+		"the units of the piece": {start: unit, end: 3 * unit, accepted: true},
+		"the whole block":        {start: 0, end: length, accepted: true},
+		"begins too late":        {start: 2 * unit, end: 3 * unit},
+		"ends too early":         {start: unit, end: 2 * unit},
+		"begins within a unit":   {start: unit + 1, end: 3 * unit},
+		"ends within a unit":     {start: unit, end: 3*unit + 1},
+		"goes beyond the block":  {start: unit, end: 6 * unit},
+		"has no unit":            {start: unit, end: 3 * unit, change: func(r *dnpb.ReadResponse) { r.Unit = 0 }},
+		"is of a longer block":   {start: unit, end: 3 * unit, change: func(r *dnpb.ReadResponse) { r.BlockLength++ }},
+		"has a further checksum": {start: unit, end: 3 * unit, change: func(r *dnpb.ReadResponse) {
+			r.Checksums = append(slices.Clone(sums), 0)
+		}},
+	} {
+		response := &dnpb.ReadResponse{BlockLength: length, Unit: unit, PayloadOffset: c.start, Checksums: sums}
+		if c.change != nil {
+			c.change(response)
+		}
+		payload := slices.Concat(data, make([]byte, 2*unit))[c.start:c.end]
+		ofAnotherDatanode := &blockChecksums{unit: 2 * unit, sums: crc32c.Units(nil, data, 2*unit)}
+		got, _, err := wanted.verify(response, payload, ofAnotherDatanode)
+		expect(t, name+": counts as damage", ozerr.CodeOf(err) == ozerr.ChecksumMismatch, !c.accepted)
+		expect(t, name+": returns the piece", bytes.Equal(got, data[wanted.from:wanted.to]), c.accepted)
+	}
+}
+
+func TestObjectWithoutItsBlocksCannotBeRead(t *testing.T) {
+	var listed Object
+	listed.Size = 5
+	reader := clientOf(t, nil).ReadObject(t.Context(), listed, 0, -1)
+	defer reader.Close()
+	if err := reader.Ready(); err == nil || !strings.Contains(err.Error(), "has blocks of 0") {
+		t.Errorf("got error %v, want one about the missing blocks", err)
+	}
+}
+
+func TestContainerHasMovedIfAReaderHasSomethingNewToTry(t *testing.T) {
+	a := &commonpb.Node{Id: "a", Address: "1"}
+	b := &commonpb.Node{Id: "b", Address: "2"}
+	copies := func(nodes ...*commonpb.Node) *ompb.Replicas { return &ompb.Replicas{Nodes: nodes} }
+	shards := func(nodes ...*commonpb.Node) *ompb.Replicas {
+		return &ompb.Replicas{Nodes: nodes, Encoding: ompb.Scheme{Data: 2, Parity: 1}.Encoding()}
+	}
+	for name, c := range map[string]struct {
+		old, current *ompb.Replicas
+		want         bool
+	}{
+		"a copy was lost":         {copies(a, b), copies(a), false},
+		"copies in another order": {copies(a, b), copies(b, a), false},
+		"a further copy":          {copies(a), copies(a, b), true},
+		"another address":         {copies(a), copies(&commonpb.Node{Id: "a", Address: "3"}), true},
+		"another datanode there":  {copies(a), copies(&commonpb.Node{Id: "c", Address: "1"}), true},
+		"encoded in place":        {copies(a, b), shards(a, b), true},
+		"the same shards":         {shards(a, b), shards(a, b), false},
+		"shards in another order": {shards(a, b), shards(b, a), true},
+	} {
+		expect(t, name, hasMoved(c.old, c.current), c.want)
+	}
+}
