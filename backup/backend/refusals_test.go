@@ -151,3 +151,55 @@ func TestProbeWantsEveryVersionThatWasWritten(t *testing.T) {
 		}
 	}
 }
+
+// Somebody without the password can cut a file, or rearrange its segments.
+func TestSegmentsCannotBeDroppedOrSwapped(t *testing.T) {
+	aead := fileCipher(make([]byte, keySize), "a/file")
+	sealed := slices.Collect(slices.Chunk(seal(aead, make([]byte, 3*Segment)), sealedSegment))
+	for name, c := range map[string]struct {
+		order []int
+		valid bool
+	}{
+		"as written":      {[]int{0, 1, 2}, true},
+		"without its end": {[]int{0, 1}, false},
+		"swapped":         {[]int{1, 0, 2}, false},
+		"empty":           {nil, false},
+	} {
+		var file []byte
+		for _, i := range c.order {
+			file = append(file, sealed[i]...)
+		}
+		if _, ok := unseal(aead, file, 0, plainSize(int64(len(file)))); ok != c.valid {
+			t.Errorf("%s: decrypts: got %v, want %v", name, ok, c.valid)
+		}
+	}
+}
+
+func TestOnlyFilesThatTheBackupCouldHaveWrittenAreListed(t *testing.T) {
+	for entry, listed := range map[version]bool{
+		{name: "packs/2027/1"}:                            true,
+		{name: "packs/2027/1", isMarkerOrUntrusted: true}: false,
+		{name: "packs/2027"}:                              false,
+		{name: "packs"}:                                   false,
+		{name: "packs2/2027/1"}:                           false,
+	} {
+		if got := len(filesBelow("packs/", []version{entry})) == 1; got != listed {
+			t.Errorf("%+v: listed: got %v, want %v", entry, got, listed)
+		}
+	}
+	for name, hides := range map[string]bool{"packs": true, "packs/0": true, "packs/9": true, "packs/.DS_Store": false,
+		"packs/": false, "packs/2027/1": false, "2027": false} {
+		if got := isNamedLikeFolder(name, "packs/"); got != hides {
+			t.Errorf("%s: may hide files: got %v, want %v", name, got, hides)
+		}
+	}
+}
+
+func TestKeyFilesOfAnotherBackupAreNotOverwritten(t *testing.T) {
+	be, files := fixedBackup(t)
+	other := keyFileWith(t, "other", "")
+	files.content = map[string][]byte{keyFile: other, keyCopy: other}
+	if _, err := be.CheckIdentityAndMendKey(t.Context(), "a/file"); !errors.Is(err, ErrSwapped) {
+		t.Errorf("got %v, want %v", err, ErrSwapped)
+	}
+}
