@@ -87,3 +87,61 @@ func TestStrangerAtTheSameAddressLocksNobodyOut(t *testing.T) {
 		}
 	})
 }
+
+func TestWhenGuessesWait(t *testing.T) {
+	const first = time.Second / 16
+	// In a history, x is a wrong password, o the right one, and a dot a minute without a request.
+	ten := strings.Repeat("x", 10)
+	for name, row := range map[string]struct {
+		history string
+		want    time.Duration // for the last password
+	}{
+		"the tenth guess":            {ten, 0},
+		"the eleventh guess":         {ten + "x", first},
+		"one after the other":        {ten + "xxxxx", first},
+		"the first right password":   {ten + "xo", first},
+		"a proven password":          {"o" + ten + "xo", 0},
+		"not yet forgotten":          {ten + strings.Repeat(".", 14) + "x", first},
+		"forgotten":                  {ten + strings.Repeat(".", 15) + "x", 0},
+		"a guess renews the memory":  {ten + strings.Repeat(".........x", 2), first},
+		"a right password excuses":   {"o" + ten + "ox", 0},
+		"it excuses only one":        {"o" + ten + "oxx", first},
+		"the first one excuses none": {ten + "ox", first},
+		"excuses are not saved up":   {"oxoooo" + ten + "x", first},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := NewBrake(1, zerolog.Nop())
+			var began time.Time
+			for _, event := range row.history {
+				began = time.Now()
+				if event == '.' {
+					time.Sleep(time.Minute)
+				} else {
+					b.Judge(at("192.0.2.1"), "admin", event == 'o')
+				}
+			}
+			if got := time.Since(began); got != row.want {
+				t.Errorf("%s: got a wait of %v, want %v", name, got, row.want)
+			}
+		})
+	}
+}
+
+func TestOnlySoManyGuessesWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBrake(2, zerolog.Nop())
+		var answers atomic.Int32
+		var guessers sync.WaitGroup
+		for range 13 {
+			guessers.Go(func() {
+				b.Judge(at("192.0.2.1"), "admin", false)
+				answers.Add(1)
+			})
+			synctest.Wait()
+		}
+		if got := answers.Load(); got != 11 {
+			t.Errorf("got %d answers at once, want 11", got)
+		}
+		guessers.Wait()
+	})
+}
