@@ -1,0 +1,35 @@
+package iam
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+)
+
+// MinIO's admin API checks one policy after the other with the same form. Each check must be repeated with its own
+// policy, and not with the last one.
+func TestEachPolicyOfARequestIsConfirmed(t *testing.T) {
+	const denyFirst = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"*","Resource":"*",` +
+		`"Condition":{"StringEquals":{"iam:PolicyARN":"first"}}}}`
+	for meanwhile, refused := range map[string]bool{"wait 0s": false, annMay + denyFirst + " PolicyName=deny": true} {
+		a := newAccount(t)
+		a.must(annMay+strings.Replace(allowIf("iam:PolicyARN", "first"), `"*"`, `"iam:Attach*"`, 1),
+			annMay+allowOn("iam:Detach*", "*")+" PolicyName=detach")
+		r, err := a.authenticate("ann")
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Form = url.Values{"UserName": {"bob"}}
+		ctx := a.service.WithRequest(t.Context(), &r)
+		for _, need := range [][2]string{{"iam:AttachUserPolicy", "first"}, {"iam:DetachUserPolicy", "last"}} {
+			r.Form.Set("PolicyArn", need[1])
+			if err := a.service.Authorize(ctx, &r, need[0], "", ""); err != nil {
+				t.Fatal(err)
+			}
+		}
+		a.must(meanwhile)
+		if err := a.service.dir.SetAttachedPolicies(ctx, User, "bob"); (err != nil) != refused {
+			t.Errorf("after %q: got the error %v, want one = %v", meanwhile, err, refused)
+		}
+	}
+}
