@@ -2,12 +2,15 @@ package access
 
 import (
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
@@ -33,7 +36,9 @@ func TestRevokedCredentialsEndARequest(t *testing.T) {
 		"CatchUp":          func(s *scene) error { return s.control.CatchUp(s.r) },
 		"TryCatchUpCaller": func(s *scene) error { return s.control.TryCatchUpCaller(s.r) },
 		"AllowOperation":   (*scene).allowOperation,
-		"Decide":           func(s *scene) error { return s.control.Decide(s.r, &s.on, Need{Action: s.r.Action, Bucket: s.bucket}) },
+		"Decide": func(s *scene) error {
+			return s.control.Decide(s.r, &s.on, Need{Action: s.r.Action, Bucket: s.bucket})
+		},
 		"BucketOf": func(s *scene) error {
 			_, err := s.control.BucketOf(s.r, &s.on)
 			return err
@@ -163,5 +168,44 @@ func TestPresignedURLCannotBecomeAnotherRequest(t *testing.T) {
 	}
 	if got := s.r.Header.Get("X-Amz-Acl"); got != "private" {
 		t.Errorf("got the ACL %q, want that of the header", got)
+	}
+}
+
+func TestCatchingUpRenewsTheCaller(t *testing.T) {
+	s := signedByBob(t)
+	s.r.Caller.Principal = newScene(t, mayAll).r.Principal()
+	s.iamVersion++
+	if err := s.control.CatchUp(s.r); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.r.Principal(); got != nil {
+		t.Errorf("got the former policies %v, want none", got)
+	}
+}
+
+func TestSignaturesAreRefused(t *testing.T) {
+	// signed makes a request without a body. It is signed with the secret and for the body that the query names.
+	signed := func(s *scene, service string) {
+		s.r.Request = httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/", nil)
+		s.r.Received = s.r.Request
+		s.r.Start = time.Now()
+		signer := conformance.Signer{AccessKey: "bob", Secret: s.r.Query.Get("secret"), Service: service}
+		hash := conformance.SHA256(s.r.Query.Get("body"))
+		s.r.Header.Set("X-Amz-Content-Sha256", hash)
+		signer.Header(s.r.Request, hash)
+	}
+	toS3 := func(s *scene) error {
+		signed(s, "s3")
+		return s.control.Authenticate(s.r)
+	}
+	toIAM := func(s *scene) error {
+		signed(s, "iam")
+		return s.control.AuthenticateQuery(s.r, sigv4.EmptySHA256)
+	}
+	for _, check := range []func(*scene) error{toS3, toIAM} {
+		checkRefusals(t, "SignatureDoesNotMatch", check, map[string][]string{"secret": {"query secret <wrong|secret>"}})
+		checkRefusals(t, "XAmzContentSHA256Mismatch", check, map[string][]string{
+			"removed body": {"query secret secret", "query body <a|>"},
+		})
 	}
 }

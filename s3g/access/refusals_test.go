@@ -1,6 +1,7 @@
 package access
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
+	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
 const (
@@ -48,6 +50,7 @@ func TestOperationsAreDenied(t *testing.T) {
 		"ignored ACL":       {"anonymous", "acl everybody", "block <ignore|acls>"},
 		"restricted policy": {"anonymous", "everybody Allow s3:* b/*", "block <restrict|acls>"},
 		"disabled ACL":      {"user bob", "acl bob", "<ownership BucketOwnerEnforced|>"},
+		"namesake":          {"bound <former|present>"},
 		"damaged policy":    {mayAll, "everybody <Alow|Allow> s3:* b/*"},
 		"missing object":    {"<no-object|>", "Allow s3:GetObject *"},
 		"tags of a missing object": {"<no-object|tag t a>", "header X-Amz-Tagging t=a",
@@ -116,6 +119,7 @@ func TestEachPropertyNeedsItsRight(t *testing.T) {
 		"shared last":        {mayPut, "acl account <eve|>"},
 		"shared with owners": {"user bob", "bucket-owner eve", "acl bob eve <everybody|>"},
 		"denied private ACL": {mayPut, "acl", "<Deny s3:PutObjectAcl *|>"},
+		"private on MinIO":   {"MinIO " + mayPut, "acl", "MinIO Deny s3:PutObject<|Acl> *"},
 		"shared on MinIO":    {"MinIO " + mayPut, "acl <eve|>"},
 	})
 	checkRefusals(t, denied, func(s *scene) error { return s.control.AllowKeptACL(s.r, &s.on, &s.object) },
@@ -124,11 +128,13 @@ func TestEachPropertyNeedsItsRight(t *testing.T) {
 			"private":          {"acl <eve|>"},
 			"ACLs are ignored": {"acl eve", "<|ownership BucketOwnerEnforced>"},
 		})
-	checkRefusals(t, denied, func(s *scene) error { return s.control.AllowSharing(s.r, &s.on, &s.object, s.object.ACL) },
+	checkRefusals(t, denied,
+		func(s *scene) error { return s.control.AllowSharing(s.r, &s.on, &s.object, s.object.ACL) },
 		map[string][]string{
 			"no consent": {"op PutObjectAcl s3:PutObjectAcl", "user bob", "object-owner bob", "acl <eve|bob>"},
 		})
-	checkRefusals(t, denied, func(s *scene) error { return deniedUnless(s.control.MayBypass(s.r, &s.on, s.r.KeyRef())) },
+	checkRefusals(t, denied,
+		func(s *scene) error { return deniedUnless(s.control.MayBypass(s.r, &s.on, s.r.KeyRef())) },
 		map[string][]string{
 			"bypass not asked for": {mayAll, "header X-Amz-Bypass-Governance-Retention <false|True>"},
 			"no right to bypass":   {"Allow s3:<Delete|Bypass>* *", "header X-Amz-Bypass-Governance-Retention true"},
@@ -181,7 +187,8 @@ func TestListingsShowOnlyWhatMayBeRead(t *testing.T) {
 		"listed version": {"no-key", "op ListObject<Versions|s> s3:ListBucket",
 			"Allow s3:GetObjectTagging *"},
 		"named version": {"<query versionId 1|>", "Allow s3:GetObjectTagging *"},
-		"right to list": {"no-key", "op ListObjectVersions s3:ListBucketVersions", "MinIO Allow s3:<ListBucket|Get*> *"},
+		"right to list": {"no-key", "op ListObjectVersions s3:ListBucketVersions",
+			"MinIO Allow s3:<ListBucket|Get*> *"},
 	})
 }
 
@@ -203,7 +210,8 @@ func TestForkHasOnlyWhatMayBeRead(t *testing.T) {
 		mayAll: {},
 		mayAll + "\nDeny s3:GetObjectTagging b/secret": {NoTags: true},
 		bobReads + "Tagging,s3:GetObject *":            {Owners: append([]string{"eve", "bob"}, unowned...)},
-		bobReads + " *":                                {Owners: append([]string{"eve", "bob"}, unowned...), NoTags: true},
+		bobReads + " *": {Owners: append([]string{"eve", "bob"}, unowned...),
+			NoTags: true},
 	} {
 		if err := fork(newScene(t, facts)); err != nil {
 			t.Fatal(err)
@@ -221,7 +229,11 @@ func TestForkHasOnlyWhatMayBeRead(t *testing.T) {
 			t.Errorf("the tags of %s are unreadable: got a fork with tags, want none", unreadable)
 		}
 	}
-	options = client.ForkOptions{}
+	options = client.ForkOptions{NoTags: true}
+	limitForkToReadable(&options, "eve", "bob", func(string, string) bool { return true })
+	if !options.NoTags {
+		t.Error("no tags were asked for: got a fork with tags")
+	}
 	limitForkToReadable(&options, "eve", "bob", func(_, owner string) bool { return owner == "eve" })
 	if want := append([]string{"eve"}, unowned...); !slices.Equal(options.Owners, want) {
 		t.Errorf("only eve's objects are readable: got the owners %q, want %q", options.Owners, want)
@@ -259,7 +271,8 @@ func TestACLsAreRefused(t *testing.T) {
 
 	inDocument := func(s *scene) error {
 		owner := s.r.Query.Get("owner")
-		body := fmt.Sprintf(`<AccessControlPolicy><Owner><ID>%s</ID></Owner><AccessControlList/></AccessControlPolicy>`, owner)
+		body := fmt.Sprintf(`<AccessControlPolicy><Owner><ID>%s</ID></Owner><AccessControlList/></AccessControlPolicy>`,
+			owner)
 		doc := new(s3xml.AccessControlPolicy)
 		if err := s3xml.Unmarshal([]byte(body), doc); err != nil {
 			return err
@@ -268,6 +281,7 @@ func TestACLsAreRefused(t *testing.T) {
 		return err
 	}
 	checkRefusals(t, denied, inDocument, map[string][]string{"another owner": {"query owner <eve|bob>"}})
+	checkRefusals(t, "MalformedACLError", inDocument, map[string][]string{"no owner": {"query owner <|bob>"}})
 	toStore := func(s *scene) error {
 		acl := OwnersACL("bob")
 		acl.Grants = append(acl.Grants, s.object.ACL.Grants...)
@@ -338,6 +352,10 @@ func TestConditionKeys(t *testing.T) {
 		{list + "query delimiter /", "s3:delimiter", "/"},
 		{"op GetBucketAcl\nno-key\nquery max-keys 1", "s3:max-keys", "absent"},
 		{"op ListObjectsV2\nquery prefix a", "s3:prefix", "absent"},
+		{"op GetBucketAcl\nno-key\nquery delimiter /", "s3:delimiter", "absent"},
+		{put + "header X-Amz-Copy-Source b/x", "MinIO:s3:x-amz-copy-source", "b/x"},
+		{put + tagged, "MinIO:s3:requestobjecttag/t", "a"},
+		{"tag t b\n" + tagged, "MinIO:s3:existingobjecttag/t", "b"},
 		{"query versionId 1", "s3:versionid", "1"},
 		{"snapshot 1h", "s3:versionid", "null"},
 		{addPart, "s3:objectcreationoperation", "false"},
@@ -356,7 +374,8 @@ func TestConditionKeys(t *testing.T) {
 		{"op PostObject\nheader X-Amz-Storage-Class a", "MinIO:s3:x-amz-storage-class", "absent"},
 		{put + "header X-Amz-Object-Lock-Mode a", "MinIO:s3:object-lock-mode", "a"},
 		{put + until + "2030-01-02T00:00:00Z", "MinIO:s3:object-lock-remaining-retention-days", "absent"},
-		{"op PutObjectRetention\n" + until + "2030-01-02T00:00:00Z", "MinIO:s3:object-lock-remaining-retention-days", "1"},
+		{"op PutObjectRetention\n" + until + "2030-01-02T00:00:00Z", "MinIO:s3:object-lock-remaining-retention-days",
+			"1"},
 		{tagged, "MinIO:s3:existingobjecttag/t", "a"},
 		{tagged, "Real:s3:existingobjecttag/t", "absent"},
 		{"op GetObjectAcl\ntag t a", "MinIO:s3:existingobjecttag/t", "absent"},
@@ -385,8 +404,96 @@ func TestLockInTheBodyOverridesTheHeaders(t *testing.T) {
 		"COMPLIANCE absent": {Retention: &client.Retention{Mode: "COMPLIANCE"}},
 	} {
 		keys := ConditionKeys{R: s.r, newProperties: &request.Properties{Lock: &lock}}
-		if got := shown(keys.Values("s3:object-lock-mode")) + " " + shown(keys.Values("s3:object-lock-legal-hold")); got != want {
+		got := shown(keys.Values("s3:object-lock-mode")) + " " + shown(keys.Values("s3:object-lock-legal-hold"))
+		if got != want {
 			t.Errorf("mode and legal hold: got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestConditionKeysOfTheSignature(t *testing.T) {
+	s := newScene(t, "header X-Amz-Copy-Source b/x")
+	s.r.TLS = &tls.ConnectionState{Version: tls.VersionTLS12}
+	s.r.Auth.Date = s.r.Start
+	s.r.Auth.PayloadHash = "UNSIGNED-PAYLOAD"
+	s.r.Client.UntrustedProxy = true
+	keys := ConditionKeys{R: s.r}
+	for kind, want := range map[sigv4.Kind][]string{
+		sigv4.HeaderV4: {"REST-HEADER", "AWS4-HMAC-SHA256"}, sigv4.HeaderV2: {"REST-HEADER", "AWS"},
+		sigv4.QueryV4: {"REST-QUERY-STRING", "AWS4-HMAC-SHA256", "0"}, sigv4.QueryV2: {"REST-QUERY-STRING", "AWS"},
+		sigv4.FormV4: {"POST", "AWS4-HMAC-SHA256"}, sigv4.FormV2: {"POST", "AWS"},
+	} {
+		s.r.Auth.Kind = kind
+		got := slices.Concat(keys.Values("s3:authtype"), keys.Values("s3:signatureversion"),
+			keys.Values("MinIO:s3:signatureage"))
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	for key, want := range map[string]string{
+		"s3:tlsversion": "1.2", "s3:x-amz-content-sha256": "UNSIGNED-PAYLOAD", "aws:sourceip": authz.UnknownAddress,
+		"s3:x-amz-copy-source": "absent",
+	} {
+		if got := shown(keys.Values(key)); got != want {
+			t.Errorf("%s: got %q, want %q", key, got, want)
+		}
+	}
+}
+
+func TestACLOfANewObject(t *testing.T) {
+	const preferred = "user bob\nbucket-owner eve\nownership BucketOwnerPreferred\nheader X-Amz-Acl "
+	const ignored = "block ignore\nheader X-Amz-Acl "
+	for facts, wantOwner := range map[string]string{
+		preferred + "private":                                           "bob",
+		preferred + bucketOwnerFullControl:                              "eve",
+		preferred + bucketOwnerFullControl + "\nownership ObjectWriter": "bob",
+		ignored + "public-read":                                         "dropped",
+		ignored + "public-read\n" + mayAll:                              identity.Account,
+		ignored + "private":                                             identity.Account,
+		"block restrict\nheader X-Amz-Acl public-read":                  identity.Account,
+	} {
+		s := newScene(t, facts)
+		acl, err := s.control.HeaderACL(s.r, &s.on)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := "dropped"
+		if acl != nil {
+			got = OwnerIn(s.bucket, &client.ObjectInfo{Owner: "writer", ACL: acl})
+		}
+		if got != wantOwner {
+			t.Errorf("%q: got the owner %q, want %q", facts, got, wantOwner)
+		}
+	}
+}
+
+func TestListOfBucketsHasOnlyVisibleOnes(t *testing.T) {
+	for facts, want := range map[string][]string{
+		mayAll:                                        {"a1", "b1", "b2", "c1"},
+		"MinIO Allow s3:ListBucket ?1/*":              {"a1", "b1", "c1"},
+		"MinIO Allow s3:ListBucket b2":                {"b2"},
+		"MinIO Allow s3:GetObject *":                  nil,
+		"Allow s3:ListBucket *":                       nil,
+		"MinIO Allow s3:ListBucket b* s3:prefix home": nil,
+		"MinIO Allow s3:ListBucket b* s3:delimiter /": {"b1", "b2"},
+	} {
+		for _, op := range []string{"ListBuckets", "DescribeBuckets"} {
+			s := newScene(t, "no-key\nop "+op+" s3:ListAllMyBuckets\n"+facts)
+			s.r.Bucket = ""
+			s.r.Target.Level = request.Service
+			var got []string
+			if s.allowOperation() == nil {
+				for bucket := range s.control.ListBuckets(s.r, &s.on, "", "", 10) {
+					got = append(got, bucket.Name)
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%s, %s: got %q, want %q", op, facts, got, want)
+			}
+		}
+	}
+	s := newScene(t, "user bob")
+	if got := s.control.OwnBuckets(s.r); got != "bob" {
+		t.Errorf("a user outside IAM: got the buckets of %q, want only his own", got)
 	}
 }

@@ -34,6 +34,7 @@ type scene struct {
 
 	bucket     client.Bucket
 	policy     string
+	principals map[string]string
 	object     client.Object
 	upload     client.Upload
 	snapshot   time.Time
@@ -110,13 +111,19 @@ func (s *scene) add(fact string) {
 	case "everybody": // a bucket policy
 		s.policy = policyText(rest, `"Principal":"*",`)
 		s.bucket.Documents = map[string]uint64{client.DocumentPolicy: s.bucket.Documents[client.DocumentPolicy] + 1}
+	case "bound": // a bucket policy for the user ann who had this id
+		s.add("everybody Allow s3:* b/*")
+		s.policy = strings.Replace(s.policy, `"*"`, `{"AWS":"ann"}`, 1)
+		s.principals = map[string]string{"user/ann": "id/" + rest}
+		r.Caller.Principal.Entities = append(r.Caller.Principal.Entities, authz.Entity{Kind: authz.ID, Name: "present"})
 	case "bucket-owner":
 		s.bucket.Owner = rest
 	case "ownership":
 		s.bucket.ObjectOwnership = rest
 	case "block":
 		s.bucket.PublicAccessBlock = &client.PublicAccessBlock{
-			BlockPublicACLs: rest == "acls", IgnorePublicACLs: rest == "ignore", RestrictPublicBuckets: rest == "restrict",
+			BlockPublicACLs: rest == "acls", IgnorePublicACLs: rest == "ignore",
+			RestrictPublicBuckets: rest == "restrict",
 		}
 	case "bucket-acl":
 		s.bucket.ACL = readers(rest)
@@ -210,7 +217,7 @@ func (s *scene) StatBucket(context.Context, client.BucketRef, string) (client.Bu
 
 func (s *scene) GetBucketDocument(context.Context, client.BucketRef, string, string) (client.Document, error) {
 	index := s.bucket.Documents[client.DocumentPolicy]
-	return client.Document{Content: []byte(s.policy), Index: index}, s.failure("policy")
+	return client.Document{Content: []byte(s.policy), Index: index, Principals: s.principals}, s.failure("policy")
 }
 
 func (s *scene) GetObject(context.Context, client.KeyRef, string) (client.Object, error) {
@@ -226,6 +233,10 @@ func (s *scene) ListSnapshots(context.Context, client.BucketRef) ([]client.Snaps
 		return nil, err
 	}
 	return []client.Snapshot{{Name: "other", Time: annCreated.Add(time.Hour)}, {Name: "s", Time: s.snapshot}}, nil
+}
+
+func (s *scene) ListBuckets(context.Context, client.ListBucketsOptions) ([]client.Bucket, bool, error) {
+	return []client.Bucket{{Name: "a1"}, {Name: "b1"}, {Name: "b2"}, {Name: "c1"}}, false, nil
 }
 
 func (s *scene) Credential(context.Context, string) (client.Credential, error) {

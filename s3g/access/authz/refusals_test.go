@@ -55,6 +55,8 @@ func questionWith(t *testing.T, facts string) *authz.Question {
 		case "caller": // a user outside IAM, or nobody
 			q.Caller = rest
 			q.Principal = nil
+		case "path":
+			q.Principal.Entities = authz.UserEntities(rest, "ann", false)
 		case "root":
 			q.Principal.Root = true
 		case "policy":
@@ -88,8 +90,11 @@ func questionWith(t *testing.T, facts string) *authz.Question {
 			q.EveryKey = true
 		case "past":
 			q.Past = &authz.Past{Folder: ".snapshot/s/", BeforeCaller: func() bool { return rest == "before-caller" }}
-		case "has": // CONDITION-KEY VALUES
+		case "has": // CONDITION-KEY VALUES, or - for an empty value
 			values[first] = strings.Fields(second)
+			if second == "-" {
+				values[first] = []string{""}
+			}
 		default:
 			t.Fatalf("unknown fact %q", fact)
 		}
@@ -174,13 +179,15 @@ func TestMinIOsStatementsAllowNoMoreThanThere(t *testing.T) {
 			"limit MinIO Allow <|s3:DeleteObject,>s3:DeleteObjectVersion b/*"},
 		"second action": {"ask s3:ListBucket", "or s3:HeadBucket", "policy MinIO Allow s3:<GetObject|HeadBucket> b"},
 
-		"another user":           {createBob, "policy MinIO Allow iam:CreateUser " + iam + "user/<eve|bob>"},
-		"another user by alias":  {createBob + " admin:CreateUser", "policy MinIO Allow admin:* " + iam + "user/<e|b>*"},
+		"another user": {createBob, "policy MinIO Allow iam:CreateUser " + iam + "user/<eve|bob>"},
+		"another user by alias": {createBob + " admin:CreateUser",
+			"policy MinIO Allow admin:* " + iam + "user/<e|b>*"},
 		"excluded by AWS's name": {createBob + " admin:CreateUser", "policy MinIO Allow !iam:<Create|Get>User *"},
 		"excluded by alias":      {createBob + " admin:CreateUser", "policy MinIO Allow !admin:<Create|Get>User *"},
 		"partial administrator":  {createBob, "policy MinIO Allow admin:<CreateUser|*> *"},
 		"everything except":      {createBob, "policy MinIO Allow <!s3:GetObject|*> *"},
 		"star on one bucket":     {serverInfo, "policy MinIO Allow * <b/*|*>"},
+		"bucket in its policy":   {"caller", "ask s3:ListBucket", "bucket-policy * MinIO Allow s3:* b</*|>"},
 		"only S3":                {serverInfo, "policy MinIO Allow <s3|admin>:* b"},
 		"quota of another":       {setQuota, "policy MinIO Allow admin:SetBucketQuota <c|b>"},
 	})
@@ -196,14 +203,18 @@ func TestMinIOsStatementsDenyAsMuchAsThere(t *testing.T) {
 			"policy MinIO Deny s3:<ListBucketVersions|GetObject> b"},
 		"all but deletions": {mayAll, "ask s3:DeleteObjectVersion k",
 			"policy MinIO Deny !s3:DeleteObject<|,s3:DeleteObjectVersion> b/*"},
-		"all but reads":     {mayAll, "ask s3:GetObjectVersion k", "policy MinIO Deny !s3:<Put|Get>Object b/*"},
-		"user management":   {mayAll, createBob, "policy MinIO Deny admin:<DeleteUser|ServerInfo> *"},
-		"all but AWS's":     {mayAll, createBob + " admin:CreateUser", "policy MinIO Deny !<iam|admin>:CreateUser *"},
-		"names a bucket":    {mayAll, setQuota, "policy MinIO Deny admin:<Set|Get>BucketQuota c"},
-		"action of STS":     {mayAll, "about sts:GetFederationToken " + sts + "x", "policy MinIO Deny <*|admin:Cr*> *"},
-		"empty referer":     {mayAll, "policy MinIO Deny s3:* b/* StringLike aws:Referer <*|?*>"},
-		"no version":        {mayAll, "policy MinIO Deny s3:* b/* StringLike s3:versionid <*|?*>"},
-		"name as id":        {mayAll, "has aws:username <ann|bob>", "policy MinIO Deny s3:* b/* StringLike aws:userid ann"},
+		"all but reads":   {mayAll, "ask s3:GetObjectVersion k", "policy MinIO Deny !s3:<Put|Get>Object b/*"},
+		"user management": {mayAll, createBob, "policy MinIO Deny admin:<DeleteUser|ServerInfo> *"},
+		"all but AWS's": {mayAll, createBob + " admin:CreateUser",
+			"policy MinIO Deny !<iam|admin>:CreateUser *"},
+		"names a bucket": {mayAll, setQuota, "policy MinIO Deny admin:<Set|Get>BucketQuota c"},
+		"action of STS": {mayAll, "about sts:GetFederationToken " + sts + "x",
+			"policy MinIO Deny <*|admin:Cr*> *"},
+		"empty referer":         {mayAll, "policy MinIO Deny s3:* b/* StringLike aws:Referer <*|?*>"},
+		"no version":            {mayAll, "policy MinIO Deny s3:* b/* StringLike s3:versionid <*|?*>"},
+		"caller without a name": {mayAll, "policy MinIO Deny s3:* b/* StringLike aws:username <*|?*>"},
+		"name as id": {mayAll, "has aws:username <ann|bob>",
+			"policy MinIO Deny s3:* b/* StringLike aws:userid ann"},
 		"name as id in ARN": {mayAll, "has aws:username <k|x>", "policy MinIO Deny s3:* b/${aws:userid}"},
 	})
 }
@@ -232,28 +243,33 @@ func TestConditionsSeeBothValues(t *testing.T) {
 		"prefix": {"has <|MinIO:>s3:prefix a", "policy MinIO Allow s3:* b/* StringEquals s3:prefix a"},
 		"some value differs": {"has jwt:groups a <|b>",
 			"policy MinIO Allow s3:* b/* ForAllValues:StringNotEquals jwt:groups a"},
-		"no value differs": {"has jwt:groups <|b>", "policy MinIO Allow s3:* b/* ForAllValues:StringNotEquals jwt:groups a"},
+		"no value differs": {"has jwt:groups <|b>",
+			"policy MinIO Allow s3:* b/* ForAllValues:StringNotEquals jwt:groups a"},
 		"every value differs": {"has jwt:groups <a|c> b",
 			"policy MinIO Allow s3:* b/* ForAnyValue:StringNotEquals jwt:groups a"},
 		"number must exist": {"has s3:max-keys <|2>", "policy MinIO Allow s3:* b/* NumericNotEquals s3:max-keys 1"},
-		"date must exist":   {"has aws:currenttime <|2031>", "policy MinIO Allow s3:* b/* DateNotEquals aws:CurrentTime 2030"},
+		"date must exist": {"has aws:currenttime <|2031>",
+			"policy MinIO Allow s3:* b/* DateNotEquals aws:CurrentTime 2030"},
 	})
 }
 
 func TestUncertainValuesGrantNothing(t *testing.T) {
 	const tag = "s3:existingobjecttag/t"
 	checkRefusals(t, map[string][]string{
-		"address, Allow":   {"has aws:sourceip <unknown|::2>", "policy Allow * * NotIpAddress aws:SourceIp ::1"},
-		"address, Deny":    {mayAll, "has aws:sourceip <unknown|::2>", "policy Deny * * IpAddress aws:SourceIp ::1"},
-		"two tags, Allow":  {"has " + tag + " a <b|a>", "policy Allow * * StringEquals " + tag + " a"},
-		"two tags, Deny":   {mayAll, "has " + tag + " a <b|a>", "policy Deny * * StringNotEquals " + tag + " a"},
-		"variable, Allow":  {"has " + tag + " k <x|>", "policy Allow * b/${" + tag + "}"},
-		"variable, Deny":   {mayAll, "has " + tag + " x <k|y>", "policy Deny * b/${" + tag + "}"},
-		"unset variable":   {"has aws:referer a", "has jwt:sub <|b>", "policy Allow * * StringNotLike aws:Referer ${jwt:sub},c"},
-		"unverified claim": {"has jwt:email k", "<has jwt:Unverified jwt:email|>", "policy Allow * * StringLike jwt:email k"},
+		"address, Allow":  {"has aws:sourceip <unknown|::2>", "policy Allow * * NotIpAddress aws:SourceIp ::1"},
+		"address, Deny":   {mayAll, "has aws:sourceip <unknown|::2>", "policy Deny * * IpAddress aws:SourceIp ::1"},
+		"two tags, Allow": {"has " + tag + " a <b|a>", "policy Allow * * StringEquals " + tag + " a"},
+		"two tags, Deny":  {mayAll, "has " + tag + " a <b|a>", "policy Deny * * StringNotEquals " + tag + " a"},
+		"variable, Allow": {"has " + tag + " k <x|>", "policy Allow * b/${" + tag + "}"},
+		"variable, Deny":  {mayAll, "has " + tag + " x <k|y>", "policy Deny * b/${" + tag + "}"},
+		"unset variable": {"has aws:referer a", "has jwt:sub <|b>",
+			"policy Allow * * StringNotLike aws:Referer ${jwt:sub},c"},
+		"unverified claim": {"has jwt:email k", "<has jwt:Unverified jwt:email|>",
+			"policy Allow * * StringLike jwt:email k"},
 		"unverified value": {"has jwt:email k", "has aws:referer k", "<has jwt:Unverified jwt:email|>",
 			"policy Allow * * StringEquals aws:Referer ${jwt:email}"},
 		"claim with a slash": {"ask s3:GetObject a/b/k", "has jwt:name a</b|>", "policy Allow * b/${jwt:name}/*"},
+		"empty claim":        {"ask s3:GetObject k", "has jwt:name <-|k>", "policy Allow * b/${jwt:name}*"},
 		"groups in a text": {mayAll, "has aws:groups a,b", "<has jwt:GroupsInText a b|>",
 			"policy Deny * * StringEquals aws:groups b"},
 	})
@@ -284,18 +300,23 @@ func TestHistoryIsNoWayAroundAPolicy(t *testing.T) {
 		"public policy":        {"past", mayHistory, "bucket-policy <*|ann> Allow s3:GetObject b/*"},
 		"public ACL":           {"past", mayHistory, list, "bucket-acl <users|ann> READ"},
 		"ACL of an old object": {"<past|>", mayHistory, "object-acl ann READ"},
-		"ACL for the owner":    {"past", "caller bob", "bucket-owner bob", "object-owner eve", "object-acl <users|bob> READ"},
-		"Deny of versions":     {"<past|>", mayAll, "policy Deny s3:GetObjectVersion b/*"},
-		"Deny of the bucket":   {"<past|>", mayAll, "bucket-policy ann Deny s3:GetObjectVersion b/k"},
-		"Deny of old tags":     {"<past|>", mayAll, "ask s3:GetObjectTagging k", "policy Deny s3:GetObjectVersionTagging *"},
-		"Deny of old locks":    {"<past|>", mayAll, "ask s3:GetObjectRetention k", "policy Deny s3:GetObjectVersion *"},
-		"Deny of old lists":    {"<past|>", mayAll, list, "policy Deny s3:ListBucketVersions b"},
-		"Deny of the folder":   {"<past|>", mayAll, "policy Deny * b/.snapshot/*"},
-		"Deny of the prefix":   {"<past|>", mayAll, list, "policy Deny * b StringLike s3:prefix .snapshot/*"},
-		"missing object":       {"<past|>", "no-object", mayRead},
-		"earlier namesake":     {"past <before-caller|>", mayHistory, "has aws:username k", "policy Allow * b/${aws:username}"},
-		"right without a name": {"past before-caller", mayHistory, "has aws:username k", "policy Allow * b/<${aws:username}|k>"},
-		"earlier address":      {"past", mayHistory, "has jwt:sub k", "has jwt:email k", "policy Allow * b/${jwt:<email|sub>}"},
+		"ACL for the owner": {"past", "caller bob", "bucket-owner bob", "object-owner eve",
+			"object-acl <users|bob> READ"},
+		"Deny of versions":   {"<past|>", mayAll, "policy Deny s3:GetObjectVersion b/*"},
+		"Deny of the bucket": {"<past|>", mayAll, "bucket-policy ann Deny s3:GetObjectVersion b/k"},
+		"Deny of old tags": {"<past|>", mayAll, "ask s3:GetObjectTagging k",
+			"policy Deny s3:GetObjectVersionTagging *"},
+		"Deny of old locks":  {"<past|>", mayAll, "ask s3:GetObjectRetention k", "policy Deny s3:GetObjectVersion *"},
+		"Deny of old lists":  {"<past|>", mayAll, list, "policy Deny s3:ListBucketVersions b"},
+		"Deny of the folder": {"<past|>", mayAll, "policy Deny * b/.snapshot/*"},
+		"Deny of the prefix": {"<past|>", mayAll, list, "policy Deny * b StringLike s3:prefix .snapshot/*"},
+		"missing object":     {"<past|>", "no-object", mayRead},
+		"earlier namesake": {"past <before-caller|>", mayHistory, "has aws:username k",
+			"policy Allow * b/${aws:username}"},
+		"right without a name": {"past before-caller", mayHistory, "has aws:username k",
+			"policy Allow * b/<${aws:username}|k>"},
+		"earlier address": {"past", mayHistory, "has jwt:sub k", "has jwt:email k",
+			"policy Allow * b/${jwt:<email|sub>}"},
 	})
 }
 
@@ -307,6 +328,7 @@ func TestEveryKeyMeansEachKey(t *testing.T) {
 		"Allow for MinIO":     {all, "policy MinIO Allow s3:* b/<?|*>"},
 		"Allow of all but":    {all, "policy Allow * !<b|c>/secret"},
 		"Deny of one key":     {all, mayAll, "policy Deny * <b|c>/secret"},
+		"Deny of the bucket":  {all, mayAll, "policy Deny * b<*|>"},
 		"Deny by wildcard":    {all, mayAll, "policy Deny * <?|c>/secret"},
 		"Deny of all but":     {all, mayAll, "policy Deny * !b/<a|>*"},
 		"Deny by a variable":  {all, mayAll, "policy Deny * c/${<s3:ExistingObjectTag/t|aws:username>}"},
@@ -323,12 +345,14 @@ func TestEveryKeyMeansEachKey(t *testing.T) {
 
 func TestMissingObjectIsASecret(t *testing.T) {
 	checkRefusals(t, map[string][]string{
-		"language":        {"no-object", "policy <|MinIO >Allow s3:GetObject b/*"},
-		"other action":    {"no-object", "policy Allow s3:GetObject b/*", "policy MinIO Allow s3:<Put|Get>Object b/*"},
-		"Deny":            {"no-object", "policy MinIO Allow s3:GetObject b/*", "policy Deny s3:GetObject b/<k|x>"},
-		"other prefix":    {"no-object", "policy Allow s3:ListBucket b StringEquals s3:prefix <x|k>"},
-		"key of no list":  {"no-object", "has s3:versionid a", "has s3:authtype a", "policy Allow * b StringLike s3:<versionid|authtype> a"},
-		"tag of no list":  {"no-object", "has MinIO:s3:x-amz-copy-source a", "policy MinIO Allow s3:ListBucket b Null s3:x-amz-copy-source <false|true>"},
+		"language":     {"no-object", "policy <|MinIO >Allow s3:GetObject b/*"},
+		"other action": {"no-object", "policy Allow s3:GetObject b/*", "policy MinIO Allow s3:<Put|Get>Object b/*"},
+		"Deny":         {"no-object", "policy MinIO Allow s3:GetObject b/*", "policy Deny s3:GetObject b/<k|x>"},
+		"other prefix": {"no-object", "policy Allow s3:ListBucket b StringEquals s3:prefix <x|k>"},
+		"key of no list": {"no-object", "has s3:versionid a", "has s3:authtype a",
+			"policy Allow * b StringLike s3:<versionid|authtype> a"},
+		"tag of no list": {"no-object", "has MinIO:s3:x-amz-copy-source a",
+			"policy MinIO Allow s3:ListBucket b Null s3:x-amz-copy-source <false|true>"},
 		"part of no list": {"no-object", "policy Allow * b Bool s3:ObjectCreationOperation <false|true>"},
 	})
 }
@@ -337,10 +361,13 @@ func TestOwnersAndLimits(t *testing.T) {
 	const limited = "limit Allow s3:<Put|Get>* *"
 	const anonymousShares = "caller\nask s3:PutObjectAcl k\nnew\nshares"
 	checkRefusals(t, map[string][]string{
-		"first limit":          {mayAll, limited, "limit Allow * *"},
-		"last limit":           {mayAll, "limit Allow * *", limited},
-		"Deny in a last limit": {"bucket-policy ann Allow * b/*", "limit Allow * *", "limit Deny s3:<Get|Put>* *"},
-		"strict limit":         {"bucket-policy ann Allow * b/*", "limit Allow iam:* *", "<strict-|>limit Allow iam:* *"},
+		"first limit":           {mayAll, limited, "limit Allow * *"},
+		"last limit":            {mayAll, "limit Allow * *", limited},
+		"Deny in a last limit":  {"bucket-policy ann Allow * b/*", "limit Allow * *", "limit Deny s3:<Get|Put>* *"},
+		"Allow at another path": {"path /<team/|>", "bucket-policy ann Allow * b/*"},
+		"Deny at another path":  {mayAll, "path /team/", "bucket-policy <ann|eve> Deny * b/*"},
+		"strict limit": {"bucket-policy ann Allow * b/*", "limit Allow iam:* *",
+			"<strict-|>limit Allow iam:* *"},
 		"limit on an ACL":      {"object-acl ann READ", limited},
 		"limit on root":        {"root", limited},
 		"limit on policies":    {"root", "ask s3:GetBucketPolicy", limited},
@@ -348,22 +375,24 @@ func TestOwnersAndLimits(t *testing.T) {
 		"user is locked out":   {mayAll, "<|root>", "ask s3:GetBucketPolicy", "bucket-policy * Deny * b"},
 		"Deny of private ACL":  {"ask s3:PutObjectAcl k", "new", "bucket-policy * <Deny|Allow> * b/*"},
 		"existing private ACL": {"ask s3:PutObjectAcl k", "<|new>"},
-		"restricted, another":  {"restrict", "bucket-owner <bob|" + identity.Account + ">", "bucket-policy * Allow * b/*"},
-		"restricted, nobody":   {"<restrict|>", "caller", "bucket-owner", "bucket-policy * Allow * b/*"},
-		"nobody owns nothing":  {"caller <|bob>", "bucket-owner <|bob>", "object-owner", "ask s3:GetObjectTagging k"},
-		"another's upload":     {"caller bob", "ask s3:AbortMultipartUpload k", "object-owner <eve|bob>"},
-		"nobody's upload":      {"caller <|bob>", "ask s3:AbortMultipartUpload k", "object-owner <|bob>"},
-		"grant to another":     {"caller bob", "object-acl <eve|users> READ"},
-		"invited to read":      {anonymousShares, "bucket-acl everybody <READ|WRITE>"},
-		"users are invited":    {anonymousShares, "bucket-acl <users|everybody> WRITE"},
-		"invitation ignored":   {anonymousShares, "bucket-acl everybody WRITE", "<ignore-acls|>"},
-		"invitation disabled":  {anonymousShares, "bucket-acl everybody WRITE", "<ownership BucketOwnerEnforced|>"},
-		"only for anonymous":   {anonymousShares, "bucket-acl everybody WRITE", "<caller bob|>"},
+		"restricted, another": {"restrict", "bucket-owner <bob|" + identity.Account + ">",
+			"bucket-policy * Allow * b/*"},
+		"restricted, nobody":  {"<restrict|>", "caller", "bucket-owner", "bucket-policy * Allow * b/*"},
+		"nobody owns nothing": {"caller <|bob>", "bucket-owner <|bob>", "object-owner", "ask s3:GetObjectTagging k"},
+		"another's upload":    {"caller bob", "ask s3:AbortMultipartUpload k", "object-owner <eve|bob>"},
+		"nobody's upload":     {"caller <|bob>", "ask s3:AbortMultipartUpload k", "object-owner <|bob>"},
+		"grant to another":    {"caller bob", "object-acl <eve|users> READ"},
+		"invited to read":     {anonymousShares, "bucket-acl everybody <READ|WRITE>"},
+		"users are invited":   {anonymousShares, "bucket-acl <users|everybody> WRITE"},
+		"invitation ignored":  {anonymousShares, "bucket-acl everybody WRITE", "<ignore-acls|>"},
+		"invitation disabled": {anonymousShares, "bucket-acl everybody WRITE", "<ownership BucketOwnerEnforced|>"},
+		"only for anonymous":  {anonymousShares, "bucket-acl everybody WRITE", "<caller bob|>"},
 	})
-	for _, action := range []string{"PutObjectAcl", "PutObjectVersionAcl", "PutObjectTagging", "PutObjectVersionTagging",
-		"DeleteObjectTagging", "DeleteObjectVersionTagging"} {
+	for _, action := range []string{"PutObjectAcl", "PutObjectVersionAcl", "PutObjectTagging",
+		"PutObjectVersionTagging", "DeleteObjectTagging", "DeleteObjectVersionTagging"} {
 		checkRefusals(t, map[string][]string{
-			"consent": {"caller bob", "object-owner bob", "shares", "ask s3:" + action + " k", "bucket-owner <eve|bob>"},
+			"consent": {"caller bob", "object-owner bob", "shares", "ask s3:" + action + " k",
+				"bucket-owner <eve|bob>"},
 		})
 	}
 }
@@ -398,5 +427,34 @@ func TestExhaustedBudgetDenies(t *testing.T) {
 	}
 	if !q.Denied() {
 		t.Error("Denied: got false, want true")
+	}
+}
+
+// After a theft, the roles that a stolen session could assume are disabled too.
+func TestWhomATrustPolicyMayAdmit(t *testing.T) {
+	const provider = `{"Federated":"` + iam + `oidc-provider/id.example"}`
+	for _, row := range []struct {
+		effect, action, principal string
+		roles, providers          bool
+	}{
+		{"Allow", "sts:*", `"*"`, true, true},
+		{"Deny", "sts:*", `"*"`, false, false},
+		{"Allow", "sts:AssumeRole", `"*"`, true, false},
+		{"Allow", "sts:*", `{"AWS":"` + iam + `root"}`, true, false},
+		{"Allow", "sts:*", `{"AWS":"` + iam + `role/r"}`, true, false},
+		{"Allow", "sts:*", `{"AWS":"` + sts + `assumed-role/r/job"}`, true, false},
+		{"Allow", "sts:*", `{"AWS":"` + iam + `user/ann"}`, false, false},
+		{"Allow", "sts:*", provider, false, true},
+	} {
+		text := policy(`{"Effect":"` + row.effect + `","Action":"` + row.action +
+			`","Principal":` + row.principal + `}`)
+		p, err := authz.ParseTrust([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.MayAdmitRoles() != row.roles || p.MayAdmitProviders() != row.providers {
+			t.Errorf("%s: got roles = %v and providers = %v, want %v and %v",
+				text, p.MayAdmitRoles(), p.MayAdmitProviders(), row.roles, row.providers)
+		}
 	}
 }
