@@ -17,6 +17,7 @@ func TestImportKeysOfLimitedUserWithNameOfRoot(t *testing.T) {
 	s := newStore(t, "root")
 	for name, limit := range map[string]func(*api.IAM){
 		"narrowed":     func(e *api.IAM) { e.Policies["consoleAdmin"] = onPublicBucket("Allow") },
+		"no-admin":     func(e *api.IAM) { e.UserPolicies["root"] = api.Attached{Policies: "readonly"} },
 		"denied":       func(e *api.IAM) { e.UserPolicies["root"] = api.Attached{Policies: "consoleAdmin,deny"} },
 		"disabled":     func(e *api.IAM) { e.Users["root"] = api.User{SecretKey: "password", Status: api.Disabled} },
 		"denied-group": func(e *api.IAM) { e.GroupPolicies["g"] = api.Attached{Policies: "deny"} },
@@ -29,6 +30,7 @@ func TestImportKeysOfLimitedUserWithNameOfRoot(t *testing.T) {
 		e.Users["root"] = api.User{SecretKey: "password", Status: api.Enabled}
 		e.UserPolicies["root"] = api.Attached{Policies: "consoleAdmin"}
 		e.Groups["g"] = api.Group{Members: []string{"root"}, Status: api.Enabled}
+		e.Groups["others"] = api.Group{Status: api.Disabled}
 		e.Keys["before-"+name] = key
 		s.loadUsers(e)
 		s.gets("before-"+name, "password", "GET /", 200)

@@ -13,7 +13,8 @@ import (
 
 // uncopiable returns a policy that MinIO accepts, and this store does not.
 func uncopiable(effect string) []byte {
-	return []byte(policyWith(`{"Effect":"` + effect + `","Action":"s3:GetObject","Resource":"arn:aws:s3:::${jwt:groups}"}`))
+	return []byte(policyWith(`{"Effect":"` + effect +
+		`","Action":"s3:GetObject","Resource":"arn:aws:s3:::${jwt:groups}"}`))
 }
 
 // exportWith returns an export in which the user, its group and the group's policy are all called name. The user and
@@ -101,9 +102,11 @@ func TestImportGivesNoMoreRights(t *testing.T) {
 
 	// Without overwrite, what differs here stays, and gets no users and no keys.
 	for name, differ := range map[string]func(name string){
-		"inline":     func(name string) { s.setRights(name, allowAll) },
-		"owner":      func(name string) { s.change(iam.User, name, func(u *iam.Identity) { u.Owner = name }) },
-		"wider-user": func(name string) { s.prepare("PUT set-user-or-group-policy?policyName=readonly&userOrGroup=" + name) },
+		"inline": func(name string) { s.setRights(name, allowAll) },
+		"owner":  func(name string) { s.change(iam.User, name, func(u *iam.Identity) { u.Owner = name }) },
+		"wider-user": func(name string) {
+			s.prepare("PUT set-user-or-group-policy?policyName=readonly&userOrGroup=" + name)
+		},
 		"other-login": func(name string) {
 			s.prepare(`PUT add-user?accessKey=` + name + ` sealed {"secretKey":"its-password"}`)
 		},
@@ -122,6 +125,12 @@ func TestImportGivesNoMoreRights(t *testing.T) {
 			t.Errorf("%s: got %+v after overwriting, want only the rights of the group", name, u)
 		}
 	}
+
+	e := exportWith("wider-policy")
+	s.prepare("PUT add-canned-policy?name=wider-policy " + string(e.Policies["wider-policy"]))
+	e.Policies["wider-policy"] = onPublicBucket("Allow")
+	s.importUsers(e, "")
+	s.expect("wider-policy-key", "GET groups", accessDenied)
 
 	// A key whose limit or user is unknown is not imported. An earlier copy is reported, so that it gets deleted.
 	for name, edit := range map[string]func(*api.Key){
@@ -169,11 +178,13 @@ func TestExportGivesNoMoreRights(t *testing.T) {
 		edit func(*iam.Identity)
 		want string // the status of the user, that of the key, and whether the key has its secret
 	}{
-		"plain":          {iam.User, func(*iam.Identity) {}, "enabled, on true"},
-		"disabled":       {iam.User, disabled, off},
-		"inline":         {iam.User, inline, off},
-		"attached":       {iam.User, attached, off},
-		"built-in":       {iam.User, func(u *iam.Identity) { u.Attached = []string{iam.AdministratorAccess} }, off},
+		"plain":    {iam.User, func(*iam.Identity) {}, "enabled, on true"},
+		"disabled": {iam.User, disabled, off},
+		"inline":   {iam.User, inline, off},
+		"attached": {iam.User, attached, off},
+		"built-in": {iam.User, func(u *iam.Identity) { u.Attached = []string{iam.AdministratorAccess} }, off},
+		"hidden": {iam.User,
+			func(u *iam.Identity) { u.Attached = []string{"arn:aws:iam::aws:policy/readonly"} }, off},
 		"boundary":       {iam.User, func(u *iam.Identity) { u.Boundary = iam.AdministratorAccess }, off},
 		"group-disabled": {iam.Group, disabled, off},
 		"group-inline":   {iam.Group, inline, off},
@@ -183,16 +194,21 @@ func TestExportGivesNoMoreRights(t *testing.T) {
 			u.AccessKeyDetails[u.Name+"-key"] = iam.AccessKeyDetails{Policy: ofAWS}
 		}, "enabled, off false"},
 	}
+	hiding := api.NewIAM()
+	hiding.Policies["readonly"] = onPublicBucket("Allow")
+	s.importUsers(hiding, "")
 	for name, row := range rows {
 		s.importUsers(exportWith(name), "")
 		s.change(row.kind, name, row.edit)
 	}
-	s.prepare(putKey("plain", "limited", `,"expiration":"9000-01-01T00:00:00Z","policy":`+string(onPublicBucket("Allow"))))
+	s.prepare(putKey("plain", "limited",
+		`,"expiration":"9000-01-01T00:00:00Z","policy":`+string(onPublicBucket("Allow"))))
 
 	s.state()
 	before := s.dir.Version()
 	e := s.exportAsOnMinIO()
-	if s.state(); s.dir.Version() == before {
+	s.state()
+	if s.dir.Version() == before {
 		t.Error("the history of IAM has no record of the export")
 	}
 	for name, row := range rows {

@@ -35,7 +35,8 @@ type usersInMemory struct {
 }
 
 func (m *usersInMemory) IAM(context.Context, uint64) (client.IAMChanges, error) {
-	return client.IAMChanges{Version: m.version, Complete: true, Documents: slices.Collect(maps.Values(m.documents))}, nil
+	return client.IAMChanges{Version: m.version, Complete: true, Documents: slices.Collect(maps.Values(m.documents))},
+		nil
 }
 
 func (m *usersInMemory) ChangeIAM(_ context.Context, _ uint64, documents []client.IAMDocument) (uint64, error) {
@@ -81,7 +82,8 @@ func callOfAdministrator(t *testing.T, query url.Values) (*call, *usersInMemory)
 	}
 	r.Auth.AccessKey = "ann"
 	_, err = dir.CreateUser(t.Context(), iam.Identity{Name: "ann", Attached: []string{iam.AdministratorAccess}})
-	err = errors.Join(err, dir.CreateGroup(t.Context(), "g"), control.Identify(r, "", func(string) error { return nil }))
+	err = errors.Join(err, dir.CreateGroup(t.Context(), "g"), control.Identify(r, "",
+		func(string) error { return nil }))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +125,8 @@ func TestChangeOfPoliciesVoidsAnAuthorization(t *testing.T) {
 		query := url.Values{"group": {"g"}, "status": {"disabled"}, "userOrGroup": {"g"}, "isGroup": {"true"}}
 		c, m := callOfAdministrator(t, query)
 		run, err := c.parseAndAuthorize(new(operations()[path]))
-		err = errors.Join(err, c.iam.Directory().SetAttachedPolicies(t.Context(), iam.Group, "g", iam.AdministratorAccess))
+		err = errors.Join(err, c.iam.Directory().SetAttachedPolicies(t.Context(), iam.Group, "g",
+			iam.AdministratorAccess))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -143,7 +143,8 @@ func TestEachRequestNeedsItsRights(t *testing.T) {
 		{"PUT set-group-status?group=g&status=disabled", "EnableGroup", attachToG + "," + detachFromG},
 		{"GET group?group=g", "GetGroup", "GetGroup group/g"},
 		{"GET groups", "ListGroups", "ListGroups *"},
-		{`PUT update-group-members {"group":"g","isRemove":true}`, "AddUserToGroup", "DeleteGroup group/g," + detachFromG},
+		{`PUT update-group-members {"group":"g","isRemove":true}`, "AddUserToGroup",
+			"DeleteGroup group/g," + detachFromG},
 
 		{"PUT add-canned-policy?name=p " + string(onPublicBucket("Allow")), "CreatePolicy",
 			"CreatePolicy policy/p,CreatePolicyVersion policy/p"},
@@ -214,6 +215,8 @@ func TestInvalidRequestsChangeNothing(t *testing.T) {
 	const (
 		invalid   = "400 InvalidRequest"
 		noPolicy  = "404 XMinioAdminNoSuchPolicy"
+		noGroup   = "404 XMinioAdminNoSuchGroup"
+		noKey     = "404 XMinioAdminServiceAccountNotFound"
 		malformed = "400 XMinioMalformedIAMPolicy"
 		exists    = "409 XMinioAdminResourceAlreadyExists"
 	)
@@ -234,7 +237,7 @@ func TestInvalidRequestsChangeNothing(t *testing.T) {
 		`PUT update-group-members {"group":"g","isRemove":true}`:         "409 XMinioAdminResourceInUse",
 		`PUT update-group-members {"group":"h","members":["ann","zoe"]}`: "404 XMinioAdminNoSuchUser",
 
-		`PUT update-group-members {"group":"G","members":["ann"],"isRemove":true}`:         "404 XMinioAdminNoSuchGroup",
+		`PUT update-group-members {"group":"G","members":["ann"],"isRemove":true}`:         noGroup,
 		"PUT set-user-or-group-policy?userOrGroup=ann&policyName=writeonly,unknown":        noPolicy,
 		`POST idp/builtin/policy/attach sealed {"user":"ann","policies":["unknown"]}`:      noPolicy,
 		`POST idp/builtin/policy/detach sealed {"user":"ann","policies":["unknown"]}`:      noPolicy,
@@ -251,7 +254,7 @@ func TestInvalidRequestsChangeNothing(t *testing.T) {
 		putKey("ann", "root", ""):                                                 exists,
 		updateKey + `{"newPolicy":{"Statement":[{}]}}`:                            malformed,
 		`POST update-service-account?accessKey=off-key sealed {"newStatus":"on"}`: "400",
-		"DELETE delete-service-account?accessKey=unknown":                         "404 XMinioAdminServiceAccountNotFound",
+		"DELETE delete-service-account?accessKey=unknown":                         noKey,
 
 		`PUT set-bucket-quota?bucket=b {"rate":1}`:           "501 NotImplemented",
 		`PUT set-bucket-quota?bucket=b {"requests":1}`:       "501 NotImplemented",
@@ -317,9 +320,10 @@ func TestMetricsNeedAValidToken(t *testing.T) {
 		secret string
 		claims jwt.MapClaims
 	}{
-		"valid":          {hs512, secret, jwt.MapClaims{"sub": "root", "iss": "prometheus", "exp": later}},
-		"wrong secret":   {hs512, "wrong", jwt.MapClaims{"sub": "root", "iss": "prometheus", "exp": later}},
-		"other method":   {jwt.SigningMethodHS256, secret, jwt.MapClaims{"sub": "root", "iss": "prometheus", "exp": later}},
+		"valid":        {hs512, secret, jwt.MapClaims{"sub": "root", "iss": "prometheus", "exp": later}},
+		"wrong secret": {hs512, "wrong", jwt.MapClaims{"sub": "root", "iss": "prometheus", "exp": later}},
+		"other method": {jwt.SigningMethodHS256, secret, jwt.MapClaims{"sub": "root", "iss": "prometheus",
+			"exp": later}},
 		"other issuer":   {hs512, secret, jwt.MapClaims{"sub": "root", "iss": "console", "exp": later}},
 		"no expiry":      {hs512, secret, jwt.MapClaims{"sub": "root", "iss": "prometheus"}},
 		"expired":        {hs512, secret, jwt.MapClaims{"sub": "root", "iss": "prometheus", "exp": 1}},
