@@ -1,11 +1,15 @@
 package state
 
 import (
+	"cmp"
 	"crypto/md5"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/rs/zerolog"
@@ -47,6 +51,11 @@ func openDB(t tester, dir string) *table.DB {
 	}
 	return db
 }
+
+const (
+	machineStart = 1_700_000_000_000_000_000 // Unix nanoseconds
+	tick         = 1_000_000_007             // nanoseconds between two changes
+)
 
 // machine is a state machine without raft. By default, each request is one entry and one transaction.
 type machine struct {
@@ -97,7 +106,7 @@ func (m *machine) flush() {
 
 // newMachine returns a machine with a registered node, a container, the volume vol and the bucket bkt.
 func newMachine(t tester, db *table.DB) *machine {
-	m := &machine{t: t, db: db, now: 1_700_000_000_000_000_000}
+	m := &machine{t: t, db: db, now: machineStart}
 	m.must(&ompb.Request{Op: &ompb.Request_RegisterNode{RegisterNode: &ompb.RegisterNode{Node: &commonpb.Node{Id: "n1", Address: "h:1"}}}})
 	m.must(&ompb.Request{Op: &ompb.Request_CreateContainer{CreateContainer: &ompb.CreateContainer{Replication: "ONE", Nodes: []string{"n1"}}}})
 	m.must(createVolume("vol"))
@@ -128,7 +137,7 @@ func allocations(read func()) float64 {
 
 // stamp adds time and entropy to a request, like the leader.
 func (m *machine) stamp(req *ompb.Request) {
-	m.now += 1_000_000_007
+	m.now += tick
 	req.TimeNs = m.now
 	req.Entropy = binary.BigEndian.AppendUint64(make([]byte, 8), m.index+1)
 	if req.User == "" {
@@ -211,6 +220,61 @@ func (m *machine) wants(req *ompb.Request, code ozerr.Code) *ompb.Response {
 		m.t.Fatalf("%T: code %q (%s), want %q", req.Op, got, resp.GetError().GetMessage(), code)
 	}
 	return resp
+}
+
+// try is like do, but ends the test if the request is refused as a whole and has changed a row all the same.
+func (m *machine) try(req *ompb.Request) *ompb.Response {
+	m.t.Helper()
+	before := m.db.View()
+	defer before.Discard()
+	resp := m.do(req)
+	if codes := refusals(resp); len(codes) == 0 || slices.Contains(codes, "ok") {
+		return resp
+	}
+	after := m.db.View()
+	defer after.Discard()
+	if got, want := rowsWithoutTimes(after), rowsWithoutTimes(before); !maps.Equal(got, want) {
+		m.t.Fatalf("%v is refused, but has changed the rows\n got: %q\nwant: %q", req, got, want)
+	}
+	return resp
+}
+
+// refuses checks that a request gets an error, and changes nothing. With the code "", the request must succeed.
+func (m *machine) refuses(req *ompb.Request, want ozerr.Code) {
+	m.t.Helper()
+	if got := strings.Join(refusals(m.try(req)), " "); got != string(want) {
+		m.t.Fatalf("%v: got %q, want %q", req, got, want)
+	}
+}
+
+// refusals returns the code of the error in a response. If a batch fails in part, each item has a code or "ok".
+func refusals(resp *ompb.Response) (codes []string) {
+	if resp.Error != nil {
+		return []string{resp.Error.Code}
+	}
+	outcomes := resp.GetRestores().GetErrors()
+	for _, result := range resp.GetDeletes().GetResults() {
+		outcomes = append(outcomes, result.Error)
+	}
+	if !slices.ContainsFunc(outcomes, func(e *commonpb.Error) bool { return e.GetCode() != "" }) {
+		return nil
+	}
+	for _, outcome := range outcomes {
+		codes = append(codes, cmp.Or(outcome.GetCode(), "ok"))
+	}
+	return codes
+}
+
+// rowsWithoutTimes returns all rows but those that map times to raft indexes, which even a refused request writes.
+func rowsWithoutTimes(tx *table.Txn) map[string]string {
+	const pointsInTime, clusterHistory = 'm', 'Z' // the first bytes of their rows
+	rows := map[string]string{}
+	for key, value := range tx.All() {
+		if key[0] != pointsInTime && key[0] != clusterHistory {
+			rows[string(key)] = string(value)
+		}
+	}
+	return rows
 }
 
 func (m *machine) hash() [32]byte {

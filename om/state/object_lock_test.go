@@ -29,7 +29,7 @@ func defaultLock(mode string, days, years uint32) *ompb.Request {
 }
 
 // in returns the time that is this many seconds after the next request.
-func (m *machine) in(seconds int64) int64 { return m.now + 1_000_000_007 + seconds*1e9 }
+func (m *machine) in(seconds int64) int64 { return m.now + tick + seconds*1e9 }
 
 func (m *machine) retain(key, id, mode string, until int64, bypass bool, want ozerr.Code) {
 	m.t.Helper()

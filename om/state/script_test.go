@@ -3,16 +3,20 @@ package state
 import (
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/script"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -24,24 +28,35 @@ import (
 //	part N ID:LENGTH                 commit_part of $upload for the key k; its ETag is $etagN
 //	freed                            the blocks that wait for their deletion
 //	referenced ID                    whether an object uses the block
+//	clock TIME                       sets the time of the next request; each further one is a second later
+//	index NAME                       lets $NAME stand for the raft index of the last change
+//	let NAME TEXT                    lets $NAME stand for the text
+//	access_key ID                    the user and the secret with which a gateway checks signatures
+//	takes_rights_away, changes_only_rights, adds_to_undo_window OPERATION {FIELDS}   judge a request
 //
-// The output of a request is the code of its error, followed by the fields of the result that the paths select.
-// $upload is the upload that was created last.
+// The output of a request is the code of its error, followed by the fields of the result that the paths select. If a
+// part of a batch is refused, it has the code of each item, or "ok". A refused request must change nothing.
+//
+// Fields of the request itself, such as its user, follow the braces. @1h and @1h-1ns are times since the start.
+// $upload is the upload that was created last, $marker the last delete marker, $vID the version that a put has made of
+// the block ID, $iam the version of IAM, and $alice the canonical id of the default user.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	script.Run(t, "testdata/*.txt", func(t *testing.T) script.Interpreter {
-		return (&interpreter{machine: testMachine(t)}).run
+		variables := map[string]string{
+			"etag1": md5Hex("1"), "etag2": md5Hex("2"), "etag3": md5Hex("3"), "alice": identity.CanonicalID("alice"),
+		}
+		return (&interpreter{machine: testMachine(t), variables: variables}).run
 	})
 }
 
 type interpreter struct {
 	*machine
-	uploadID string
+	variables map[string]string
 }
 
 func (m *interpreter) run(command, arguments string) string {
-	arguments = strings.NewReplacer("$upload", m.uploadID, "$etag1", md5Hex("1"), "$etag2", md5Hex("2"),
-		"$etag3", md5Hex("3")).Replace(arguments)
-	arguments, paths, _ := strings.Cut(arguments, "|")
+	arguments, paths, _ := strings.Cut(m.expand(arguments), "|")
 	words, fields := strings.Fields(arguments), "{}"
 	if i := strings.Index(arguments, "{"); i >= 0 {
 		words, fields = strings.Fields(arguments[:i]), arguments[i:]
@@ -52,23 +67,100 @@ func (m *interpreter) run(command, arguments string) string {
 		return fmt.Sprint(slices.Sorted(maps.Keys(m.deleted())))
 	case "referenced":
 		return fmt.Sprint(m.referenced(m.number(words[0])))
+	case "clock":
+		m.now = int64(m.number(words[0])) - tick
+		return ""
+	case "index":
+		m.variables[words[0]] = fmt.Sprint(m.index)
+		return ""
+	case "let":
+		m.variables[words[0]] = strings.TrimSpace(strings.TrimPrefix(arguments, words[0]))
+		return ""
+	case "access_key":
+		key := m.accessKey(words[0])
+		return fmt.Sprintf("%q %q", key.User, key.Sealed)
+	case "takes_rights_away":
+		return m.judge(TakesRightsAway, words[0]+fields)
+	case "changes_only_rights":
+		return m.judge(ChangesOnlyRights, words[0]+fields)
+	case "adds_to_undo_window":
+		return m.judge(AddsToUndoWindow, words[0]+fields)
 	case "put":
 		command, req = "commit_key", commit("bkt", words[0], nil, m.blocks(words[1:])...)
 		req.GetCommitKey().Etag = "e" + strings.Split(words[len(words)-1], ":")[0]
 	case "part":
 		command = "commit_part"
-		req = part("bkt", "k", m.uploadID, uint32(m.number(words[0])), md5Hex(words[0]), m.blocks(words[1:])...)
+		number := uint32(m.number(words[0]))
+		req = part("bkt", "k", m.variables["upload"], number, md5Hex(words[0]), m.blocks(words[1:])...)
 	}
 	proto.Merge(req, m.parse(command+fields))
-	resp := m.do(req)
-	if req.GetCreateUpload() != nil {
-		m.uploadID = resp.GetUpload().GetUploadId()
-	}
-	out := strings.Fields(resp.GetError().GetCode())
+	resp := m.try(req)
+	m.remember(req, resp)
+	out := refusals(resp)
 	for path := range strings.FieldsSeq(paths) {
 		out = append(out, m.pick(chosen(resp, "result"), path))
 	}
 	return strings.Join(out, " ")
+}
+
+// expand replaces the variables and the times in the arguments of a command.
+func (m *interpreter) expand(arguments string) string {
+	words := strings.Split(arguments, "@")
+	for i := 1; i < len(words); i++ {
+		rest := strings.TrimLeft(words[i], "0123456789hmns+-")
+		text := strings.TrimSuffix(words[i], rest)
+		words[i] = m.time(text) + rest
+	}
+	return os.Expand(strings.Join(words, ""), func(name string) string {
+		if name == "iam" {
+			return fmt.Sprint(m.iam(0).Version)
+		}
+		value, ok := m.variables[name]
+		if !ok {
+			m.t.Fatalf("$%s is not set", name)
+		}
+		return value
+	})
+}
+
+// time turns a text like 1h-1ns into Unix nanoseconds. Without a text, the @ was that of an e-mail address.
+func (m *interpreter) time(text string) string {
+	if text == "" {
+		return "@"
+	}
+	ns := int64(machineStart)
+	for term := range strings.SplitSeq(strings.ReplaceAll(text, "-", "+-"), "+") {
+		d, err := time.ParseDuration(term)
+		if err != nil {
+			m.t.Fatalf("%v", err)
+		}
+		ns += int64(d)
+	}
+	return fmt.Sprint(ns)
+}
+
+// remember sets the variables for the ids that om has chosen.
+func (m *interpreter) remember(req *ompb.Request, resp *ompb.Response) {
+	if resp.Error != nil {
+		return
+	}
+	if req.GetCreateUpload() != nil {
+		m.variables["upload"] = resp.GetUpload().UploadId
+	}
+	for _, b := range req.GetCommitKey().GetBlocks() {
+		m.variables[fmt.Sprint("v", b.Id.Local)] = versionName(resp.GetKey().Key)
+	}
+	for _, result := range resp.GetDeletes().GetResults() {
+		if result.MarkerAdded {
+			m.variables["marker"] = result.VersionId
+		}
+	}
+}
+
+func (m *interpreter) judge(rule func(*table.Txn, *ompb.Request) bool, request string) string {
+	tx, end := m.view()
+	defer end()
+	return fmt.Sprint(rule(tx, m.parse(request)))
 }
 
 // parse reads a request, and gives it the default bucket.
@@ -105,6 +197,12 @@ func (m *interpreter) pick(in protoreflect.Message, path string) string {
 	format := func(v protoreflect.Value) string {
 		if rest != "" {
 			return m.pick(v.Message(), rest)
+		}
+		if strings.HasSuffix(name, "_ns") && v.Int() >= machineStart {
+			return fmt.Sprint("@", time.Duration(v.Int()-machineStart))
+		}
+		if f.Kind() == protoreflect.BytesKind {
+			return strconv.Quote(string(v.Bytes()))
 		}
 		if s := v.String(); s != "" && !strings.ContainsAny(s, " \x00") {
 			return s
