@@ -7,6 +7,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -101,5 +102,41 @@ func TestNotificationsFitTheirEvents(t *testing.T) {
 			t.Errorf("%s: SetBucket says %q", name, code)
 		}
 		m.must(commit("bkt", strings.Repeat("k", maxKey), nil))
+	}
+}
+
+// A request that does not fit into its entry must say so: a purge that seemed complete would leave data behind.
+func TestFullEntryPostponesEveryChangeOfReferences(t *testing.T) {
+	t.Parallel()
+	m := undoMachine(t)
+	m.put("bkt", "deleted", 1)
+	m.must(remove("bkt", "deleted"))
+	step := &ompb.KeyToRestore{Key: "deleted", RemovedIndex: m.index}
+	id := m.must(createUpload("bkt", "k")).GetUpload().UploadId
+	m.must(part("bkt", "k", id, 1, md5Hex("1"), block(2, 1)))
+	for _, req := range []*ompb.Request{
+		part("bkt", "k", id, 1, md5Hex("1"), block(3, 1)),
+		abort("bkt", "k", id),
+		ompb.New(&ompb.ReleaseBlocks{Blocks: []*commonpb.Block{block(3, 1)}}),
+		ompb.New(&ompb.RestoreKeys{Ref: ref("bkt"), Keys: []*ompb.KeyToRestore{step}}),
+		purge("bkt", "", false),
+		expireHistory(1, present),
+		ompb.New(&ompb.ExpireHistory{BucketId: 1, ToIndex: present, WrittenFrom: 1}),
+	} {
+		req.ClientId = "client"
+		m.stamp(req)
+		tx := m.db.Update()
+		tx.Charge(m.index+1, MaxBlockUpdates)
+		resp := Apply(tx, m.index+1, req)
+		isRefused := resp.GetError().GetCode() == string(ozerr.Unavailable)
+		if !isRefused && resp.GetDropped().GetNext() == nil {
+			t.Errorf("%v: got %v, want it postponed", req, resp)
+		}
+		if isRefused {
+			if retry := Apply(tx, m.index+2, req); retry.Error != nil {
+				t.Errorf("%v in the next entry: got %v, want no error", req, retry.Error)
+			}
+		}
+		tx.Discard()
 	}
 }

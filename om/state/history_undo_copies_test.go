@@ -270,3 +270,42 @@ func (m *machine) emptyAndRefill(full *ompb.At, ids ...string) {
 	}
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: full, LastVersions: true})
 }
+
+// The steps of an undo come from the client, which could name any version.
+func TestUndoRemovesOnlyCopiesFromAnotherStore(t *testing.T) {
+	t.Parallel()
+	m := undoMachine(t)
+	m.must(setVersions("bkt", enabled))
+	for key, c := range map[string]struct {
+		originalDate int64
+		want         ozerr.Code
+	}{
+		"written here": {0, ozerr.InvalidRequest},
+		"copied":       {machineStart, ""},
+	} {
+		write := commit("bkt", key, nil)
+		write.GetCommitKey().ModifiedNs = c.originalDate
+		m.must(write)
+		order := orderOf(m.must(get("bkt", key)).GetKey().Key).bytes()
+		step := &ompb.KeyToRestore{Key: key, Delete: true, CopyOrder: order}
+		m.refuses(ompb.New(&ompb.RestoreKeys{Ref: ref("bkt"), Keys: []*ompb.KeyToRestore{step}}), c.want)
+	}
+}
+
+// Without an undo window only a snapshot can keep what an undo removes, and it has no noncurrent versions.
+func TestUndoDoesNotLoseANoncurrentCopy(t *testing.T) {
+	t.Parallel()
+	m := testMachine(t)
+	m.must(setVersions("bkt", enabled))
+	write := commit("bkt", "k", nil)
+	write.GetCommitKey().ModifiedNs = machineStart
+	m.must(write)
+	order := orderOf(m.must(get("bkt", "k")).GetKey().Key).bytes()
+	m.must(commit("bkt", "k", nil))
+	m.must(createSnapshot("bkt", "s"))
+	step := &ompb.KeyToRestore{Key: "k", Delete: true, CopyOrder: order}
+	undo := ompb.New(&ompb.RestoreKeys{Ref: ref("bkt"), Keys: []*ompb.KeyToRestore{step}})
+	m.refuses(undo, ozerr.InvalidBucketState)
+	m.must(configureHistory(time.Hour))
+	m.refuses(undo, "")
+}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -37,5 +38,43 @@ func TestRetentionCanBeExtendedAllDay(t *testing.T) {
 		if gap := time.Duration(change.By.TimeNs - changes[i].By.TimeNs); gap > time.Hour {
 			t.Errorf("no retention is recorded for %v", gap)
 		}
+	}
+}
+
+// Of three changes of a retention, the second may be forgotten only if it is a mere step between the other two.
+func TestWhichExtensionIsForgotten(t *testing.T) {
+	t.Parallel()
+	type changes = []*ompb.LockChange
+	for _, c := range []struct {
+		name      string
+		alter     func(changes)
+		forgotten bool
+	}{
+		{"two extensions", func(changes) {}, true},
+		{"the same date again", func(c changes) { c[1].Retention.UntilNs = 10 }, true},
+		{"the longest gap", func(c changes) { c[2].By.TimeNs = int64(extensionGap) }, true},
+		{"too long a gap", func(c changes) { c[2].By.TimeNs = int64(extensionGap) + 1 }, false},
+		{"too long a gap after a step back", func(c changes) { c[0].By.TimeNs = int64(extensionGap) + 1 }, false},
+		{"another user's", func(c changes) { c[1].By.User = "bob" }, false},
+		{"another access key's", func(c changes) { c[1].By.AccessKey = "OTHER" }, false},
+		{"a legal hold", func(c changes) { c[1].LegalHold = new(true) }, false},
+		{"the bucket's default", func(c changes) { c[1].DefaultAt = []byte{1} }, false},
+		{"the first retention", func(c changes) { c[0].Retention = nil }, false},
+		{"a shortening", func(c changes) { c[1].Retention.UntilNs = 9 }, false},
+		{"shortened afterwards", func(c changes) { c[2].Retention.UntilNs = 19 }, false},
+		{"another mode afterwards", func(c changes) { c[2].Retention.Mode = compliance }, false},
+	} {
+		version := &ompb.KeyInfo{}
+		for _, until := range []int64{10, 20, 30} {
+			version.LockChanges = append(version.LockChanges, &ompb.LockChange{
+				By:        &ompb.Author{User: "alice", AccessKey: "KEY"},
+				Retention: &ompb.Retention{Mode: governance, UntilNs: until},
+			})
+		}
+		c.alter(version.LockChanges)
+		second := version.LockChanges[1]
+		forgetExtension(version, "alice", "KEY")
+		wantEqual(t, c.name+": forgotten", !slices.Contains(version.LockChanges, second), c.forgotten)
+		wantEqual(t, c.name+": changes that are left", len(version.LockChanges), 3-btoi(c.forgotten))
 	}
 }
