@@ -238,3 +238,33 @@ func TestNewLeaderAwaitsReadersWhileSpaceIsShort(t *testing.T) {
 		}
 	}
 }
+
+// Readers may be talking to a newer leader, so an om that cannot confirm that it leads deletes nothing.
+func TestOnlyAConfirmedLeaderDeletes(t *testing.T) {
+	t.Parallel()
+	g, node, blocks := freed(t)
+	later := time.Now().Add(2 * time.Hour)
+	m := &Manager{gc: g, node: node}
+	if err := m.DeleteFreed(t.Context(), later, 90*time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	if g.backlog != 0 {
+		t.Errorf("by a clock that may be far ahead, %d blocks are deleted, want none", g.backlog)
+	}
+
+	deposed := nodetest.Open(t)
+	if err := deposed.Close(); err != nil {
+		t.Fatal(err)
+	}
+	g.readers.since = later // so that a step would read nothing, and succeed
+	if err := (&Manager{gc: g, node: deposed}).DeleteFreed(t.Context(), later, 0); err == nil {
+		t.Error("an om that does not lead: got no error, want one")
+	}
+
+	if err := m.DeleteFreed(t.Context(), later.Add(time.Hour), 0); err != nil {
+		t.Fatal(err)
+	}
+	if g.backlog != len(blocks) {
+		t.Errorf("the leader deletes %d blocks, want %d", g.backlog, len(blocks))
+	}
+}
