@@ -33,3 +33,40 @@ func TestEachPolicyOfARequestIsConfirmed(t *testing.T) {
 		}
 	}
 }
+
+// A delegate may manage only users with a certain tag or boundary. The user loses it while the request waits.
+func TestTargetOfARequestIsConfirmed(t *testing.T) {
+	const boundary = "$aws:IAMFullAccess"
+	for _, c := range []struct {
+		key, value, meanwhile string
+		refused               bool
+	}{
+		{"iam:ResourceTag/team", "a", "wait 0s", false},
+		{"iam:ResourceTag/team", "a", "root UntagUser UserName=bob TagKeys.member.1=team", true},
+		{"iam:PermissionsBoundary", boundary, "wait 0s", false},
+		{"iam:PermissionsBoundary", boundary, "root DeleteUserPermissionsBoundary UserName=bob", true},
+	} {
+		a := newAccount(t)
+		a.must(annMay+allowIf(c.key, c.value),
+			"root TagUser UserName=bob Tags.member.1.Key=team Tags.member.1.Value=a",
+			"root PutUserPermissionsBoundary UserName=bob PermissionsBoundary="+boundary)
+		r, err := a.authenticate("ann")
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Form = url.Values{"UserName": {"bob"}}
+		ctx := a.service.WithRequest(t.Context(), &r)
+		if err := a.service.Authorize(ctx, &r, "iam:AttachUserPolicy", "", ""); err != nil {
+			t.Fatal(err)
+		}
+		a.must(c.meanwhile)
+		before := a.version
+		err = a.service.dir.SetAttachedPolicies(ctx, User, "bob", arnPrefix+"policy/p")
+		if (err != nil) != c.refused {
+			t.Errorf("after %q: got the error %v, want one = %v", c.meanwhile, err, c.refused)
+		}
+		if changed := a.version != before; changed == c.refused {
+			t.Errorf("after %q: changed: got %v, want %v", c.meanwhile, changed, !c.refused)
+		}
+	}
+}
