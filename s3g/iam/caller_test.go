@@ -124,3 +124,13 @@ func TestOnlyItsUserIsRoots(t *testing.T) {
 		t.Errorf("got the policies %q, want that of administrators", got)
 	}
 }
+
+func TestSessionsOfARoleStayApart(t *testing.T) {
+	a := newAccount(t)
+	a.must("ann"+assumeR+"1", useSession, "ann"+assumeR+"2")
+	r, _ := a.signed("session")
+	first := authz.Entity{Kind: authz.RoleSession, Name: "r/job1"}
+	if got := slices.Concat(r.Caller.Principal.Entities, r.Caller.Principal.Parents); slices.Contains(got, first) {
+		t.Errorf("got the names %v for the second session, want none of the first", got)
+	}
+}
