@@ -458,3 +458,34 @@ func TestWhomATrustPolicyMayAdmit(t *testing.T) {
 		}
 	}
 }
+
+// Without a shared budget, each reading of an ambiguous key could cost as much as a whole request.
+func TestReadingsShareOneBudget(t *testing.T) {
+	for readings, want := range map[int]bool{2: true, 200: false} {
+		q := questionWith(t, mayAll+"\npolicy Deny * * StringLike aws:Referer *a?b*${s3:ExistingObjectTag/team}")
+		q.ConditionKeys = keys{
+			"aws:referer":               {strings.Repeat("x", 64<<10)},
+			"s3:existingobjecttag/team": strings.Fields(strings.Repeat("a ", readings)),
+		}
+		if got := q.Decide(); got.Allowed != want {
+			t.Errorf("%d readings: got %v, want allowed = %v", readings, got, want)
+		}
+	}
+}
+
+func TestOnlyAnAllowMakesAnActionPossible(t *testing.T) {
+	for facts, want := range map[string]bool{
+		"":                             false,
+		"caller bob":                   false,
+		"root":                         true,
+		"policy Allow s3:PutObject *":  false,
+		"policy Deny s3:GetObject *":   false,
+		"policy Allow s3:GetObject c/": true,
+		"policy Allow s3:GetObject * StringEquals aws:Referer a":               true,
+		"policy Allow s3:PutObject *\npolicy Deny * c; Allow s3:GetObject b/*": true,
+	} {
+		if got := questionWith(t, facts).Possible(); got != want {
+			t.Errorf("%q: got possible = %v, want %v", facts, got, want)
+		}
+	}
+}
