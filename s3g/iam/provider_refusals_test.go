@@ -247,6 +247,9 @@ func TestSettingsOfSingleSignOn(t *testing.T) {
 	}
 	for name, edit := range map[string]func(*SingleSignOn){
 		"only a secret":  func(s *SingleSignOn) { *s = SingleSignOn{ClientSecret: "secret"} },
+		"only a client":  func(s *SingleSignOn) { *s = SingleSignOn{ClientID: "app"} },
+		"no host":        func(s *SingleSignOn) { s.ConfigURL = "https://" + discoveryPath },
+		"another scheme": func(s *SingleSignOn) { s.ConfigURL = "ftp://id.example" + discoveryPath },
 		"another path":   func(s *SingleSignOn) { s.ConfigURL = providerURL },
 		"a query":        func(s *SingleSignOn) { s.ConfigURL += "?a" },
 		"a user":         func(s *SingleSignOn) { s.ConfigURL = "https://ann@id.example" + discoveryPath },
