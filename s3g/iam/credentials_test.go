@@ -24,7 +24,7 @@ func TestEachSessionHasItsOwnCredentials(t *testing.T) {
 		want := element(body, "SecretAccessKey")
 		_, got, err := a.service.Authenticate(t.Context(), key, element(body, "SessionToken"), a.now)
 		if err != nil || got != want || seen[key] || seen[got] {
-			t.Errorf("got the key %q with the secret %q and %v, want a new key with the new secret %q", key, got, err, want)
+			t.Errorf("got the key %q, the secret %q and %v, want a new key and the new secret %q", key, got, err, want)
 		}
 		seen[key] = true
 		seen[got] = true
@@ -86,13 +86,10 @@ func TestClaimCannotEscapeAnImportedDeny(t *testing.T) {
 func TestRevokedKeyOfAProviderEndsAtTheNextFetch(t *testing.T) {
 	t.Parallel()
 	p := newIdentityProvider(t)
-	for range maxFetchWaits + 1 { // none of them may stay counted as waiting
-		if _, err := p.service.oidc.discover(t.Context(), &Provider{URL: providerURL}); err != nil {
-			t.Fatal(err)
-		}
-	}
 	stolen := p.signIn(nil)
-	p.must(stolen)
+	for range maxFetchWaits + 1 { // none of them may stay counted as waiting
+		p.must(stolen)
+	}
 	p.key = ed25519.NewKeyFromSeed([]byte(strings.Repeat("x", ed25519.SeedSize)))
 	p.now = p.now.Add(fetchEvery)
 	p.expect(stolen, "InvalidIdentityToken")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 )
 
 func TestNamesAreNotMistaken(t *testing.T) {
@@ -25,13 +26,23 @@ func TestNamesAreNotMistaken(t *testing.T) {
 		"session of missing role": {rTrusts + strings.Replace(trustAccount, arnPrefix+"root",
 			stsPrefix+"assumed-role/<q|r>/job", 1)},
 	})
+	checkRefusals(t, "DeleteConflict", map[string][]string{
+		"attached policy": {"<" + rMayAll + "|>", "root DeletePolicy PolicyArn=$:policy/p"},
+	})
 	needsBoundary := strings.TrimSuffix(allowAll, "}}") + `,"Condition":{"Null":{"iam:PermissionsBoundary":"false"}}}}`
 	needsExternalID := strings.Replace(needsBoundary, "iam:PermissionsBoundary", "sts:ExternalId", 1)
 	const boundBob = "root PutUserPermissionsBoundary UserName=bob PermissionsBoundary=$:policy/p"
 	const attach = "ann AttachUserPolicy PolicyArn=$:policy/p UserName="
 	checkRefusals(t, "AccessDenied", map[string][]string{
-		"tags of a namesake": {annMay + allowIf("aws:ResourceTag/team", "a"), "root CreateUser UserName=r" + teamTag + "a",
-			"ann Get<Role|User> RoleName=r UserName=r"},
+		"tags of a namesake": {annMay + allowIf("aws:ResourceTag/team", "a"),
+			"root CreateUser UserName=r" + teamTag + "a", "ann Get<Role|User> RoleName=r UserName=r"},
+		"tags of provider": {annMay + allowIf("aws:ResourceTag/team", "a"), "root" + newProvider + teamTag + "<b|a>",
+			"ann GetOpenIDConnectProvider OpenIDConnectProviderArn=$:oidc-provider/id.example"},
+		"namesake of trusted role": {rMayAll,
+			"root CreateRole RoleName=next AssumeRolePolicyDocument=" +
+				strings.Replace(trustAccount, ":root", ":role/r", 1),
+			"<root DetachRolePolicy RoleName=r PolicyArn=$:policy/p|>", "<root DeleteRole RoleName=r|>",
+			"<" + createR + "|>", rMayAll, "ann" + assumeR, "session" + assumeR + " RoleArn=$:role/next"},
 		"no boundary":              {annMay + needsBoundary, "<|" + boundBob + ">", attach + "bob"},
 		"boundary of missing user": {annMay + needsBoundary, boundBob, attach + "<eve|bob>"},
 		"no external id":           {annMay + needsExternalID, "ann" + assumeR + " ExternalId=<|secret>"},
@@ -149,6 +160,48 @@ func TestDeletedDocumentsLeaveTheState(t *testing.T) {
 	}
 }
 
+func TestRevocationsOutlastOtherChanges(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t)
+	a.must("root"+newProvider, "ann"+assumeR, "revoke roles")
+	a.version++
+	a.service.dir.state.Store(a.service.dir.state.Load().with(client.IAMChanges{Version: a.version}))
+	a.service.dir.store = &silentStore{fake: a.fake} // it sends no documents while the version stays the same
+	a.expect(useSession, revoked)
+	a.must("root GetOpenIDConnectProvider OpenIDConnectProviderArn=$:oidc-provider/id.example")
+}
+
+// A grant to a user of IAM must not pass to a later user with the same name.
+func TestGranteesAreNamedByTheirID(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t)
+	a.must("root TagUser UserName=owner" + teamTag)
+	state := a.service.dir.state.Load()
+	idOf := func(kind Kind, name string) string { return identity.CanonicalID(state.Identity(kind, name).ID) }
+	for name, want := range map[string]string{"bob": idOf(User, "bob"), "owner": "by name"} {
+		got, err := a.service.dir.GranteeID(t.Context(), client.User{Name: name, CanonicalID: "by name"})
+		if err != nil || got != want {
+			t.Errorf("%s: got %q and %v, want %q", name, got, err, want)
+		}
+	}
+	if got := state.grantees(); len(got) != 2 || got[idOf(User, "bob")] != state.Identity(User, "bob") {
+		t.Errorf("got the grantees %v, want ann and bob", got)
+	}
+}
+
+func TestConditionsSeeTheAddressOfARequest(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t)
+	a.must(annMay + allowIf("aws:SourceIp", "192.0.2.1"))
+	for address, want := range map[string]string{"192.0.2.1": "", "192.0.2.2": "AccessDenied"} {
+		r, _ := a.signed("ann")
+		r.ConditionKeys = &Caller{ConditionKeys: map[string][]string{"aws:sourceip": {address}}}
+		if got := a.send(*r, "ListUsers"); got != want {
+			t.Errorf("from %s: error %q, want %q", address, got, want)
+		}
+	}
+}
+
 func TestOnlyNewPasswordsEndKeysOfRoot(t *testing.T) {
 	t.Parallel()
 	a := newAccount(t)
@@ -168,6 +221,7 @@ func TestOnlyNewPasswordsEndKeysOfRoot(t *testing.T) {
 func TestLimitedKeyCanEditAnInactiveOne(t *testing.T) {
 	t.Parallel()
 	checkRefusals(t, "AccessDenied", map[string][]string{
-		"status": {expiringKey, annKeyIs + "Inactive", "key UpdateAccessKey AccessKeyId=$annKey Status=<Active|Inactive>"},
+		"status": {expiringKey, annKeyIs + "Inactive",
+			"key UpdateAccessKey AccessKeyId=$annKey Status=<Active|Inactive>"},
 	})
 }

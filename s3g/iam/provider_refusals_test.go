@@ -143,6 +143,16 @@ func TestLockOutFindsTheRightPerson(t *testing.T) {
 	}
 }
 
+func TestPersonWithoutANameCanBeLockedOut(t *testing.T) {
+	p := newIdentityProvider(t)
+	p.turnOnSingleSignOn()
+	p.must(p.signIn(jwt.MapClaims{"preferred_username": ""})+" RoleArn=", useSession)
+	if err := p.service.dir.SetPersonDisabled(t.Context(), "id.example 1", true); err != nil {
+		t.Fatal(err)
+	}
+	p.expect(useSession, revoked)
+}
+
 func TestCodesAreRefused(t *testing.T) {
 	const verifier = "verifier"
 	for name, row := range map[string]struct {

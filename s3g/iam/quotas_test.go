@@ -35,7 +35,8 @@ func TestProvidersAreLimited(t *testing.T) {
 	t.Parallel()
 	const (
 		create    = "root CreateOpenIDConnectProvider Url=https://id.example"
-		addClient = "root AddClientIDToOpenIDConnectProvider OpenIDConnectProviderArn=$:oidc-provider/id.example ClientID="
+		addClient = "root AddClientIDToOpenIDConnectProvider " +
+			"OpenIDConnectProviderArn=$:oidc-provider/id.example ClientID="
 	)
 	clients := func(n int) string { return strings.Join(numbered(" ClientIDList.member.%d=c%[1]d", n), "") }
 	checkRefusals(t, "LimitExceeded", map[string][]string{

@@ -64,7 +64,9 @@ func TestImportGivesNoKeyOrLoginByAccident(t *testing.T) {
 
 	// A key that has the same owner in both stores can stay, even if that user differs.
 	e.Users["bob"] = api.User{SecretKey: "another-password", Status: api.Enabled}
-	if left := s.loadUsers(e); slices.Contains(left, "extra bob-key") {
-		t.Errorf("got the differences %q, want the key not among the extra ones", left)
+	isExtra := func(d api.Difference) bool { return d.Kind == api.Extra && d.Name == "bob-key" }
+	left := s.importUsers(e, "").Differences
+	if s.state().AccessKeyOwner("bob-key") == nil || slices.ContainsFunc(left, isExtra) {
+		t.Errorf("got the differences %v, want the key in the store and not among the extra ones", left)
 	}
 }
