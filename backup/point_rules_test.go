@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -191,16 +193,36 @@ func TestFullRepositoryKeepsPacksThatTheNextPointCanUse(t *testing.T) {
 	wantEqual(t, "deleted packs that the next point would use", len(f.w.catalog.packs), 0)
 }
 
+// largeBlock is a datanode with one block of several pieces.
+type largeBlock struct {
+	client.Blocks
+	content []byte
+}
+
+func (b largeBlock) Node(*commonpb.Node) client.Blocks { return b }
+
+func (b largeBlock) Read(_ context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	length := uint64(len(b.content))
+	response := &dnpb.ReadResponse{BlockLength: length, Unit: checksumUnit, PayloadOffset: req.Offset,
+		Checksums: crc32c.Units(nil, b.content, checksumUnit)}
+	return response, append(buf[:0], b.content[req.Offset:min(req.Offset+req.Length, length)]...), nil
+}
+
 func TestRestoreReadsABlockOfSeveralPieces(t *testing.T) {
 	f := newFixture(t)
 	const length = pieceSize + 5
 	content := bytes.Repeat([]byte("abc"), length)[:length]
+	store := client.New(f, largeBlock{content: content}, client.DefaultConfig())
+	defer func() { must(t, store.Close()) }()
+	container, err := store.ReadContainer(t.Context(), 1)
+	must(t, err)
 	var packs []*backuppb.Pack
 	for number := range uint64(2) {
-		p := piece{container: 1, local: 1, blockLength: length, number: number}
+		p := wanted{piece{container: 1, local: 1, blockLength: length, number: number}, crc32c.Sum(content)}
 		pack := &backuppb.Pack{Name: newName(packsFolder, Point{})}
-		appendPiece(pack, wanted{piece: p}, 0)
-		stored := append(make([]byte, p.sumsLength()), content[number*pieceSize:][:p.length()]...)
+		appendPiece(pack, p, 0)
+		stored := make([]byte, p.storedSize())
+		must(t, readPiece(t.Context(), container, p, stored))
 		must(t, f.repo.Write(t.Context(), pack.Name, stored, time.Time{}))
 		packs = append(packs, pack)
 	}
@@ -217,11 +239,13 @@ func TestRestoreReadsABlockOfSeveralPieces(t *testing.T) {
 	} {
 		d := newDatanode(t.Context(), f.repo, NewCatalog(c.packs), f.cfg.buffers())
 		request := &dnpb.ReadRequest{Block: &commonpb.BlockID{Container: 1, Local: 1}, Offset: offset,
-			Length: length - offset, Shard: c.shard}
-		_, data, err := d.read(t.Context(), request, nil)
+			Length: length - offset, Shard: c.shard, WantChecksums: true}
+		response, data, err := d.read(t.Context(), request, nil)
 		d.downloads.Wait()
 		wantEqual(t, fmt.Sprintf("%s: the error %v is the expected one", name, err), errors.Is(err, c.want), true)
 		wantEqual(t, name+": returns the bytes", bytes.Equal(data, content[offset:]), c.want == nil)
+		hasChecksums := slices.Equal(response.GetChecksums(), crc32c.Units(nil, content, checksumUnit))
+		wantEqual(t, name+": returns the checksums", hasChecksums, c.want == nil)
 	}
 }
 
@@ -306,4 +330,36 @@ func TestLateStoreShowsThatItIsAlive(t *testing.T) {
 		stop()
 		wantEqual(t, "seems alive after its stop", seemsAlive(), false)
 	})
+}
+
+// heartbeatOM shows one heartbeat of the gateway with the lease after the other, and then repeats the last one.
+type heartbeatOM struct{ heartbeats []uint64 }
+
+func (om *heartbeatOM) Submit(context.Context, *ompb.Request) (*ompb.Response, error) {
+	job := &ompb.JobStatus{Job: client.BackupJob, Report: &ompb.JobReport{Heartbeat: om.heartbeats[0]}}
+	if len(om.heartbeats) > 1 {
+		om.heartbeats = om.heartbeats[1:]
+	}
+	otherJob := &ompb.JobStatus{Job: "replication", Report: &ompb.JobReport{Heartbeat: uint64(time.Now().UnixNano())}}
+	status := &ompb.ClusterStatus{Jobs: []*ompb.JobStatus{job, otherJob}}
+	return &ompb.Response{Result: &ompb.Response_Status{Status: status}}, nil
+}
+
+func TestStopLeavesTheBackupOnlyToAGatewayThatRuns(t *testing.T) {
+	for name, c := range map[string]struct {
+		heartbeats []uint64
+		runs       bool
+	}{
+		"it runs":                         {[]uint64{1, 2, 3}, true},
+		"its last report was on the way":  {[]uint64{1, 2}, false},
+		"it says that it is stopping too": {[]uint64{1, 2, 0}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &Service{store: Store{Client: client.New(&heartbeatOM{c.heartbeats}, nil, client.DefaultConfig())}}
+			defer func() { must(t, s.store.Client.Close()) }()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			wantEqual(t, name, s.awaitLeaseOrOtherGateway(ctx) != nil, c.runs)
+		})
+	}
 }

@@ -248,3 +248,19 @@ func TestTagsInHeader(t *testing.T) {
 		}
 	}
 }
+
+func TestImportReplacesABucketPolicyOnlyWithOverwrite(t *testing.T) {
+	from, to := newEndpoint(t), newEndpoint(t)
+	deny := func(key string) string {
+		return policyWith(`{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::one/` + key + `"}`)
+	}
+	from.must("PUT /one?policy", deny("imported"))
+	exported := string(from.must("GET "+adminPath+"export-bucket-metadata?bucket=one", ""))
+	for option, want := range map[string]string{"": "own", "&overwrite=false": "own", "&overwrite=true": "imported"} {
+		to.must("PUT /one?policy", deny("own"))
+		to.status(administrator, "PUT "+adminPath+"import-bucket-metadata?bucket="+option, exported, http.StatusOK)
+		if got := string(to.must("GET /one?policy", "")); !strings.Contains(got, "one/"+want) {
+			t.Errorf("with %q: got the policy %s, want the %s one", option, got, want)
+		}
+	}
+}
