@@ -71,7 +71,7 @@ func contradictedInStatus(t *testing.T, s *Server) []string {
 		t.Fatal(err)
 	}
 	for _, p := range status.Problems {
-		if p.Severity == ompb.Problem_ERROR && strings.Contains(p.Title, "contradicts") {
+		if p.Severity == ompb.Problem_ERROR && p.Kind == "metadata-contradiction" {
 			return p.Items
 		}
 	}
