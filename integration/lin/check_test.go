@@ -284,3 +284,22 @@ func TestTooLongIsAFailure(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestOnlyACopyMayChangeTheETagOfTheSameContent(t *testing.T) {
+	source := etagOfParts([]byte("content"))
+	for name, c := range map[string]struct {
+		etag       string
+		byCopy, ok bool
+	}{
+		"a copy that shares the blocks": {source, true, true},
+		"a copy that writes the bytes":  {etagOf([]byte("content")), true, true},
+		"a copy of other bytes":         {etagOf([]byte("other")), true, false},
+		"a GET":                         {etagOf([]byte("content")), false, false},
+	} {
+		read := get(c.etag, 3, 4)
+		read.ByCopy = c.byCopy
+		if problem := checkKey([]Op{put(source, 1, 2), read}, CheckTimeout); (problem == "") != c.ok {
+			t.Errorf("%s: got the problem %q, want none: %v", name, problem, c.ok)
+		}
+	}
+}

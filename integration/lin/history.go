@@ -59,6 +59,8 @@ type Op struct {
 
 	// Source is the key that was copied, if there is no response with the ETag of the content.
 	Source string `json:"source,omitempty"`
+	// ByCopy marks the Get that a copy makes of its source. Value is then the ETag of the copy.
+	ByCopy bool `json:"byCopy,omitempty"`
 
 	Upload  int `json:"upload,omitempty"`  // which of the key's uploads, below maxUploads
 	Variant int `json:"variant,omitempty"` // which of two part lists Complete names

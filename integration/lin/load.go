@@ -334,6 +334,7 @@ func (l *Load) copy(ctx context.Context, c *client, to, from *key) {
 		}
 		o.Value = strings.Trim(result.ETag, `"`)
 		read.Value = o.Value
+		read.ByCopy = true
 		l.History.Add(o)
 		l.History.Add(read)
 	case Absent:

@@ -1,6 +1,7 @@
 package lin
 
 import (
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -103,12 +104,22 @@ func model() porcupine.Model {
 				return true, next
 			case outcome != o.Outcome:
 				return false, s
+			case o.ByCopy:
+				return isCopyOf(o.Value, s.current), s
 			case o.Kind == Get && o.Outcome == Done && o.Value != s.current:
 				return false, s
 			}
 			return true, next
 		},
 	}
+}
+
+// isCopyOf reports whether a copy with this ETag has the content of its source. As on AWS, the copy of a multipart
+// object may get the plain MD5 of the content. Our uploads have one part, so the source's ETag follows from that MD5.
+func isCopyOf(etag, sourceETag string) bool {
+	sum, err := hex.DecodeString(etag)
+	isRewritten := err == nil && etagOf(sum)+"-1" == sourceETag
+	return etag == sourceETag || isRewritten
 }
 
 // CheckTimeout limits the check of a key. A check that takes longer has no result, which counts as a
@@ -185,7 +196,7 @@ func resolveCopies(ops []Op, keys map[string][]Op) []Op {
 			}
 			source := keys[o.Source]
 			if anyOp(source, func(s Op) bool {
-				return s.Value == r.Value && (!written[r.Value] || !replacedBefore(source, s, o.Call))
+				return isCopyOf(r.Value, s.Value) && (!written[r.Value] || !replacedBefore(source, s, o.Call))
 			}) {
 				candidates[r.Value] = true
 			}
