@@ -70,7 +70,7 @@ func TestTheOnlyLogIsWrittenAgain(t *testing.T) {
 	t.Parallel()
 	body := randomBody(1, 1000)
 	c, logs := startWithVictim(t, 1, "none", body)
-	if err := os.RemoveAll(filepath.Dir(logs[0])); err != nil {
+	if err := testenv.DeleteInUse(filepath.Dir(logs[0])); err != nil {
 		t.Fatal(err)
 	}
 	awaitPassedCheck(t, c)
