@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/hex"
 	"math"
 	"testing"
 
@@ -203,4 +204,24 @@ func TestLateDataKeyIsIgnored(t *testing.T) {
 	replace(ompb.InPast, e.WrappedKey)
 	want.Key.Encryption.WrappedKey = []byte("new")
 	replace(ompb.InKeys, e.WrappedKey)
+}
+
+// An upload that kept its old data key would become unreadable when the old encryption key is retired.
+func TestDataKeyOfAnUploadIsReplaced(t *testing.T) {
+	m := testMachine(t)
+	m.must(ompb.New(&ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}))
+	req := createUpload("bkt", "k")
+	req.GetCreateUpload().Encryption = sealedBy("SSE-S3", "")
+	upload := m.must(req).GetUpload()
+	id, err := hex.DecodeString(upload.UploadId)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	m.must(ompb.New(&ompb.ReplaceDataKeys{Replacements: []*ompb.ReplaceDataKeys_Replacement{{
+		Position:   &ompb.DataKeyPosition{Table: ompb.InUploads, Row: table.UploadKey(m.bucketInfo("bkt").Id, "k", id)},
+		OldWrapped: upload.Encryption.WrappedKey, Wrapped: []byte("new"),
+	}}}))
+	upload = m.must(ompb.New(&ompb.GetUpload{Ref: ref("bkt"), Key: "k", UploadId: upload.UploadId})).GetUpload()
+	wantEqual(t, "the wrapped key", string(upload.Encryption.WrappedKey), "new")
 }
