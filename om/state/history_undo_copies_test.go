@@ -309,3 +309,17 @@ func TestUndoDoesNotLoseANoncurrentCopy(t *testing.T) {
 	m.must(configureHistory(time.Hour))
 	m.refuses(undo, "")
 }
+
+// The step that removes the forged version has failed or was left out. Two versions must never share an id.
+func TestOriginalIDIsNotRestoredWhileAnotherVersionHasIt(t *testing.T) {
+	m := versionedMachine(t)
+	id := m.putAs("app", 10)
+	m.putAs("app", 20)
+	at := m.thisState()
+	m.must(by("mallory", copied{id: versionid.Dashed(id), date: 7, local: 1}.request()))
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at}) // puts the true version back under a new id
+
+	plan := m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
+	steps := slices.DeleteFunc(plan.Steps, func(step *ompb.UndoStep) bool { return step.Restore.Delete })
+	m.refuses(restoreKeys(ref("bkt"), steps), ozerr.InvalidBucketState)
+}
