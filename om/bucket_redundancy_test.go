@@ -3,6 +3,7 @@ package om
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -44,6 +45,31 @@ func TestTheSchemeOfABucket(t *testing.T) {
 	if c := containerInfo(t, s, l.Id.Container); c.State == dnpb.ContainerState_OPEN {
 		t.Error("the container with the data of the bucket is still open")
 	}
+}
+
+// om stops right after the log has the bucket's new setting. Only a closed container gets more copies.
+func TestASingleCopyIsClosedAfterARestart(t *testing.T) {
+	cfg, _ := testConfig(t, t.TempDir())
+	cfg.Blocks.Replication = 1
+	cfg.Repair.Interval = 5 * time.Millisecond
+	s := openServer(t, cfg)
+	startNodes(t, s, 1)
+	ref := makeBucket(t, s)
+	lease := leaseBlocks(t, s, 1, "")[0]
+	commit(t, s, ref, "key", lease, 10)
+	resp, err := s.node.Propose(testContext(t), setScheme(ref, "THREE", "none"))
+	if err != nil || resp.Error != nil {
+		t.Fatal(err, resp.GetError())
+	}
+	closeServer(t, s)
+
+	s = openServer(t, cfg)
+	defer closeServer(t, s)
+	node := newNode(t, s, "dn1")
+	node.report(lease.Id.Container, dnpb.ContainerState_OPEN, 10) // a lost replica would close it too
+	until(t, []*fakeNode{node}, "the container with one copy closes", func() bool {
+		return containerInfo(t, s, lease.Id.Container).State != dnpb.ContainerState_OPEN
+	})
 }
 
 func TestSchemesGetTheirOwnContainers(t *testing.T) {

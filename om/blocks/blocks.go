@@ -103,9 +103,9 @@ func (m *Manager) CloseDueContainers(ctx context.Context) error {
 	return m.closer.step(ctx)
 }
 
-// CloseLarger begins to close the open containers that contain data, and at least this many bytes or only one replica.
+// CloseLarger begins to close the open containers that contain data, and at least this many bytes.
 func (m *Manager) CloseLarger(ctx context.Context, bytes uint64) error {
-	return m.closeAll(ctx, m.alloc.largeOrUnreplicated(bytes))
+	return m.closeAll(ctx, m.alloc.largeContainers(bytes))
 }
 
 func (m *Manager) closeAll(ctx context.Context, ids []uint64) error {

@@ -69,17 +69,15 @@ func (a *allocator) lacksParity(container *ompb.ContainerInfo, usableNodes int, 
 	return wantedParity > currentParity && usableNodes >= neededNodes
 }
 
-// largeOrUnreplicated returns the open containers with at least this many bytes, and those with only one replica
-// whatever their size. Empty containers are left out.
-func (a *allocator) largeOrUnreplicated(bytes uint64) (ids []uint64) {
+// largeContainers returns the open containers with at least this many bytes. Empty containers are left out.
+func (a *allocator) largeContainers(bytes uint64) (ids []uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for id, c := range a.open {
 		// Either source may be too low: the datanodes' reports lag, and c.used counts only this raft term's commits.
 		reportedBytes, reportedBlocks := a.view.Usage(id, c.info.Nodes)
 		hasData := reportedBlocks > 0 || c.used > 0
-		isLargeOrSingle := max(reportedBytes, c.used) >= bytes || c.info.Replication == ompb.ReplicationOne
-		if hasData && isLargeOrSingle {
+		if hasData && max(reportedBytes, c.used) >= bytes {
 			ids = append(ids, id)
 		}
 	}

@@ -54,6 +54,30 @@ func TestOneUnconfirmedShardKeepsTheReplicas(t *testing.T) {
 	}
 }
 
+func TestWhichOpenContainerClosesForMoreCopies(t *testing.T) {
+	for _, test := range []struct {
+		name   string
+		change func(*Container)
+		closes bool
+	}{
+		{"its bucket wants more copies", func(*Container) {}, true},
+		{"its datanode has not reported yet", func(c *Container) { c.Replicas[0] = parse(t, "a unknown") }, true},
+		{"one copy is wanted", func(c *Container) { c.Goal.WantsRedundancy = false }, false},
+		{"it has no data", func(c *Container) { c.HasListedBlocks = false }, false},
+		{"it was made for three copies", func(c *Container) { c.Factor = 3 }, false},
+		{"it is closing already", func(c *Container) { c.Info.State = dnpb.ContainerState_CLOSING }, false},
+	} {
+		c := closedContainer(t, "a open")
+		c.Info.State = dnpb.ContainerState_OPEN
+		c.Factor = 1
+		c.Goal.WantsRedundancy = true
+		test.change(&c)
+		if got := orders(c, Close); got != test.closes {
+			t.Errorf("%s: closes: got %v, want %v", test.name, got, test.closes)
+		}
+	}
+}
+
 // Before the fence, a slow writer may still commit a block that only some datanodes have.
 func TestWhatWaitsForTheFence(t *testing.T) {
 	for _, fenced := range []bool{false, true} {
