@@ -70,3 +70,46 @@ func TestTargetOfARequestIsConfirmed(t *testing.T) {
 		}
 	}
 }
+
+// A delegate may manage everything except what has a certain path or tag. While the request waits, the name in it comes
+// to stand for something else.
+func TestNameInARequestIsLookedUpAgain(t *testing.T) {
+	const denyPath = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"*",` +
+		`"Resource":"arn:aws:iam::*:*/admins/*"}}`
+	const denyTag = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"*","Resource":"*",` +
+		`"Condition":{"StringEquals":{"iam:ResourceTag/team":"a"}}}}`
+	const tagged = " Tags.member.1.Key=team Tags.member.1.Value=a"
+	for _, c := range []struct {
+		deny, action, parameter, name, meanwhile string
+		refused                                  bool
+	}{
+		{denyPath, "CreateAccessKey", "UserName", "new", "root CreateUser UserName=new Path=/staff/", false},
+		{denyPath, "CreateAccessKey", "UserName", "new", "root CreateUser UserName=new Path=/admins/", true},
+		{denyTag, "CreateAccessKey", "UserName", "new", "root CreateUser UserName=new Path=/staff/", false},
+		{denyTag, "CreateAccessKey", "UserName", "new", "root CreateUser UserName=new Path=/staff/" + tagged, true},
+		{denyPath, "PutUserPolicy", "UserName", "bob", "root UpdateUser UserName=bob NewPath=/staff/", false},
+		{denyPath, "PutUserPolicy", "UserName", "bob", "root UpdateUser UserName=bob NewPath=/admins/", true},
+		{denyPath, "AddUserToGroup", "GroupName", "new", "root CreateGroup GroupName=new Path=/staff/", false},
+		{denyPath, "AddUserToGroup", "GroupName", "new", "root CreateGroup GroupName=new Path=/admins/", true},
+		{denyPath, "DeletePolicy", "PolicyName", "new", // MinIO's admin API has no ARNs
+			"root CreatePolicy PolicyName=new Path=/admins/ PolicyDocument=" + denyTag, true},
+	} {
+		a := newAccount(t)
+		a.must(annMay+allowOn("iam:*", "*"), annMay+c.deny+" PolicyName=deny")
+		r, ctx := a.signed("ann")
+		r.Form = url.Values{c.parameter: {c.name}}
+		if err := a.service.Authorize(ctx, r, "iam:"+c.action, "", ""); err != nil {
+			t.Fatal(err)
+		}
+		r.Form.Set(c.parameter, "other") // for the next question of the same request
+		a.must(c.meanwhile)
+		before := a.version
+		err := a.service.dir.SetAttachedPolicies(ctx, User, "bob", arnPrefix+"policy/p") // stands for any change
+		if (err != nil) != c.refused {
+			t.Errorf("%s after %q: got the error %v, want one = %v", c.action, c.meanwhile, err, c.refused)
+		}
+		if changed := a.version != before; changed == c.refused {
+			t.Errorf("%s after %q: changed: got %v, want %v", c.action, c.meanwhile, changed, !c.refused)
+		}
+	}
+}
