@@ -221,6 +221,27 @@ func TestASmallContainerWithOneReplicaGetsThree(t *testing.T) {
 	c.settle("none")
 }
 
+// The lookup of a container's buckets is cached for minutes. A bucket that has written since is not among them.
+func TestAChangedBucketIsLookedUpAgain(t *testing.T) {
+	c := newCluster(t, "abcd", 1)
+	c.choices = map[uint64]schemeSetting{1: {"ONE", ""}, 2: {"ONE", ""}, 3: {"THREE", "none"}}
+	id := c.write("ONE")
+	if _, err := c.repl.bucketCache.readBucketsOf(c.repl.catalog, []uint64{id}, c.now, time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	c.inside[id] = []uint64{1, 2}
+	c.choices[4] = schemeSetting{"THREE", "none"} // a new bucket has no blocks yet
+	c.pass(5 * time.Minute)
+	if got := c.repl.bucketCache.cachedBucketsOf(id).ids; len(got) != 1 {
+		t.Fatalf("after a new bucket: got the buckets %v, want the cached one", got)
+	}
+	c.choices[2] = schemeSetting{"THREE", "none"}
+	c.pass(5 * time.Minute)
+	if !c.tidy(id, "none") {
+		t.Error(c.describe())
+	}
+}
+
 // TestEveryCombinationOfLostShards: each is rebuilt, in place or elsewhere, and nothing else is.
 func TestEveryCombinationOfLostShards(t *testing.T) {
 	faults := map[string]func(*disk){

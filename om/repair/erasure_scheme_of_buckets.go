@@ -89,10 +89,18 @@ func (w *bucketCache) readBuckets(from catalog) error {
 	w.mu.Lock() // so that an older list does not replace a newer one
 	defer w.mu.Unlock()
 	buckets, err := from.buckets()
-	if err == nil {
-		w.buckets = buckets
+	if err != nil {
+		return err
 	}
-	return err
+	// A bucket whose setting has changed may have written to any container since that container's last lookup.
+	for id, setting := range buckets {
+		if old, existed := w.buckets[id]; existed && old != setting {
+			clear(w.containers)
+			break
+		}
+	}
+	w.buckets = buckets
+	return nil
 }
 
 func (w *bucketCache) settings() map[uint64]schemeSetting {
