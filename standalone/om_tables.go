@@ -52,6 +52,16 @@ func (p *journalOM) chooseLocation(ctx context.Context, previous tablesLocation,
 
 	// Delete what failed rebuilds have left behind. The last complete tables are kept.
 	p.dropOldTables(previous)
+
+	// The disks can fill up between the decision to move and the rebuild. The last complete tables still serve reads.
+	rebuildHasFailed := filepath.Base(previous.dir) != p.set.TablesFolderName()
+	hasRoom := func(disk *disks.Disk) bool { return p.headroom(disk) > 0 }
+	if inUse := p.set.InUse(); rebuildHasFailed && !slices.ContainsFunc(inUse, hasRoom) {
+		if tables, found := p.findTablesOfLastRun(ctx, inUse); found {
+			return tables, nil
+		}
+	}
+
 	userFolder := p.userChosenFolder(ctx, failures) // nil if it is unset or unusable, or om has failed too often
 	return p.chooseLocationForRebuild(userFolder, previous)
 }
