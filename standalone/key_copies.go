@@ -3,9 +3,11 @@ package standalone
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
@@ -23,8 +25,9 @@ func keyCopies(dir string) map[string]string {
 	return copies
 }
 
-// recoverKeyFiles restores key files from their spare copies if the disk has lost their content (keyfile.ErrLost). A
-// missing or edited file is left alone, because an operator may have changed it.
+// recoverKeyFiles restores key files from their spare copies if the disk has lost their content (keyfile.ErrLost), and
+// the secret key also if its file is gone. Other missing or edited files are left alone, because an operator may have
+// changed them.
 func (f *oneFolder) recoverKeyFiles() error {
 	for path, spare := range keyCopies(f.c.DataDir()) {
 		spareContent, err := keyfile.Read(spare)
@@ -35,15 +38,33 @@ func (f *oneFolder) recoverKeyFiles() error {
 		if err == nil && !keyfile.Keeps(present, spareContent) {
 			f.c.opts.Log.Warn().Str("file", path).Str("copy", spare).Msg("a key file lacks a key that its copy has")
 		}
-		if !errors.Is(err, keyfile.ErrLost) {
+		if !errors.Is(err, keyfile.ErrLost) && !f.isMissingSecretKey(path) {
 			continue
+		}
+		if err := atomicfile.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+			return err
 		}
 		if err := atomicfile.ReplaceFile(path, spareContent, atomicfile.Sync); err != nil {
 			return err
 		}
-		f.c.opts.Log.Warn().Str("file", path).Msg("replaced a damaged key file with its copy")
+		f.c.opts.Log.Warn().Str("file", path).Msg("replaced a damaged or missing key file with its copy")
 	}
 	return nil
+}
+
+// isMissingSecretKey reports whether path is the file of the secret key, and is gone although no setting explains why.
+// The file lies in om's folder, so a recovery of the metadata leaves the store without it.
+func (f *oneFolder) isMissingSecretKey(path string) bool {
+	if path != filepath.Join(f.c.DataDir(), disks.SecretKey) || f.c.secretKeyConfigured() || f.hasLostSecretKeys() {
+		return false
+	}
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// hasLostSecretKeys reports whether the operator has told om to start without a key that stored secrets need.
+func (f *oneFolder) hasLostSecretKeys() bool {
+	return len(f.c.opts.Conf.Strings("ozone.om.s3.secret.key.lost")) > 0
 }
 
 // updateKeyCopies makes the copies equal to the key files with which the store has started.
@@ -63,7 +84,14 @@ func (f *oneFolder) updateKeyCopy(keyPath, sparePath string, masterKeysInUse *ss
 		return f.updateMasterKeyCopy(keyPath, masterKeysInUse)
 	}
 
-	// Here the old copy is expendable. No data depends on the admin key, and om has verified the secret key at startup.
+	// No data depend on the admin key. The old copy of the secret key is expendable only if om has verified at startup
+	// that it can decrypt all secrets.
+	isVerified := f.c.Secure() && !f.hasLostSecretKeys()
+	if filepath.Base(keyPath) == filepath.Base(disks.SecretKey) && !isVerified {
+		if err := f.setAsideSecretKeyCopy(keyPath, sparePath); err != nil {
+			return err
+		}
+	}
 	if isMovedAway(keyPath) {
 		return os.RemoveAll(sparePath)
 	}
@@ -76,6 +104,26 @@ func (f *oneFolder) updateKeyCopy(keyPath, sparePath string, masterKeysInUse *ss
 		return nil
 	}
 	return atomicfile.ReplaceFile(sparePath, key, atomicfile.Sync)
+}
+
+// setAsideSecretKeyCopy renames the spare copy of the secret key, unless the key file has all keys of the copy.
+func (f *oneFolder) setAsideSecretKeyCopy(keyPath, sparePath string) error {
+	spare, err := os.ReadFile(sparePath)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil && !isMovedAway(keyPath) {
+		if present, _ := keyfile.Read(keyPath); keyfile.Keeps(present, spare) { // an unreadable file has no keys
+			return nil
+		}
+	}
+	saved := fmt.Sprintf("%s.old-%d", sparePath, time.Now().UnixNano())
+	if err := os.Rename(sparePath, saved); err != nil {
+		return err
+	}
+	f.c.opts.Log.Warn().Str("file", saved).Msg("set aside the old copy of secret.key; " +
+		"keep the file, and append its lines to secret.key if the access keys of users fail in secure mode")
+	return nil
 }
 
 // updateMasterKeyCopy updates the spare copy of the master key file at path. inUse has the keys that the gateway has

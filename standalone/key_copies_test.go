@@ -45,6 +45,53 @@ func TestKeysSurviveZeroedSectorsOnOneDisk(t *testing.T) {
 	}
 }
 
+// The old key must stay exactly where om has not shown that no secret needs it.
+func TestSpareSecretKeyIsSetAside(t *testing.T) {
+	const secure, lost, key = "ozone.security.enabled", "ozone.om.s3.secret.key.lost", "ozone.om.s3.secret.key"
+	other := strings.Repeat("ab", 32)
+	for _, c := range []struct {
+		name     string
+		settings map[string]string
+		newFile  string // "": the file is removed
+		setAside bool
+	}{
+		{"declared lost", map[string]string{secure: "true", lost: "name"}, "", true},
+		{"declared lost, with a configured key", map[string]string{secure: "true", lost: "name", key: other}, "", true},
+		{"replaced in open mode", map[string]string{secure: "false"}, other, true},
+		{"rotated", map[string]string{secure: "true"}, other, false},
+		{"moved to a setting", map[string]string{secure: "true", key: other}, "", false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			file := filepath.Join(dir, "om", "secret.key")
+			err := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{secure: "true"})}).Close()
+			old, readErr := os.ReadFile(file)
+			err = errors.Join(err, readErr, os.Remove(file))
+			if c.newFile != "" {
+				err = errors.Join(err, os.WriteFile(file, []byte(c.newFile), 0o600))
+			}
+			for range 2 {
+				err = errors.Join(err, start(t, Options{DataDir: dir, Conf: set(t, c.settings)}).Close())
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			for _, path := range []string{file, filepath.Join(dir, "secret.key.copy")} {
+				if got, _ := os.ReadFile(path); bytes.Equal(got, old) {
+					t.Errorf("%s has the old key", path)
+				}
+			}
+			files, _ := filepath.Glob(filepath.Join(dir, "secret.key.copy.old-*"))
+			saved, _ := os.ReadFile(strings.Join(files, " "))
+			if got := bytes.Equal(saved, old); got != c.setAside {
+				t.Errorf("the old key is set aside in %q: %t, want %t", files, got, c.setAside)
+			}
+		})
+	}
+}
+
 func TestOverwrittenMasterKeyIsNotLost(t *testing.T) {
 	dir := t.TempDir()
 	var keys []string

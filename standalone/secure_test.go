@@ -93,17 +93,18 @@ func TestSecureRestore(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	old := restore(t, backups, dir)
+	restore(t, backups, dir)
+	spare, elsewhere := filepath.Join(dir, "secret.key.copy"), filepath.Join(dir, "elsewhere")
+	if err := os.Rename(spare, elsewhere); err != nil {
+		t.Fatal(err)
+	}
 	if c, err := Start(t.Context(), o); err == nil {
 		t.Fatal("om starts without the key", c.Close())
 	} else if !strings.Contains(err.Error(), "put the old secret.key there") {
 		t.Errorf("without the key: %v", err)
 	}
-	key, err := os.ReadFile(filepath.Join(old, "secret.key"))
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "om", "secret.key"), key, 0o600)
-	}
-	if err != nil {
+	// The spare copy is enough.
+	if err := os.Rename(elsewhere, spare); err != nil {
 		t.Fatal(err)
 	}
 	c = start(t, o)
