@@ -15,12 +15,12 @@ jobs:
     needs: notes
     uses: ./.github/workflows/test.yaml
 
-  search:
+  nightly: # with make test-all, and a whole round of the search
     needs: test
     uses: ./.github/workflows/nightly.yaml
 
   publish:
-    needs: [test, search]
+    needs: [test, nightly]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

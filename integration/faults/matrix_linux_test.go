@@ -41,8 +41,7 @@ func TestMain(m *testing.M) {
 // fault. `make search` runs it.
 func TestEveryFault(t *testing.T) {
 	if *matrixFor == 0 {
-		t.Log("only with -faults.for")
-		return
+		t.Skip("only with -faults.for")
 	}
 	for _, l := range layouts() {
 		t.Run(l.name, func(t *testing.T) {

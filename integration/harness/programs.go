@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // modulePath is the import path of this module. The programs are in folders below cmd.
@@ -36,10 +34,9 @@ func compile(ctx context.Context, dir string, programs []string, flags ...string
 	return err
 }
 
-// Programs returns the folder with ozone, om, datanode and s3g. Every test that calls it is a slow test.
+// Programs returns the folder with ozone, om, datanode and s3g. A test that calls it is medium or long.
 func Programs(t testing.TB) string {
 	t.Helper()
-	testenv.Slow(t)
 	dir, err := BuildShared()
 	check(t, err)
 	return dir

@@ -37,7 +37,8 @@ func readText(t *testing.T, file string) string {
 	return string(text)
 }
 
-// TestSearchRunsEveryTest is the rule that no test is dropped: the gate runs a selection, and the search runs all.
+// TestSearchRunsEveryTest is the rule that no test is dropped. "make test-all" skips the tests that need a flag, so the
+// search must give them one.
 func TestSearchRunsEveryTest(t *testing.T) {
 	elsewhere := map[string]string{
 		"TestUpgradeUnderLoad":            "needs the previous release; the nightly workflow runs make upgrade",
@@ -46,7 +47,9 @@ func TestSearchRunsEveryTest(t *testing.T) {
 		"TestWriteGoldenData":             "is a tool that writes the test data of a release",
 		"TestCheckAgain":                  "is a tool that examines the history of a failed run",
 	}
-	needsFlag := regexp.MustCompile(`\n\tif (\*\w+ == \S+|!\*\w+) \{\n\t\t(t\.Skip|t\.Log.*\n\t\treturn)`)
+	const withoutFlag = `\n\tif (\*\w+ == \S+|!\*\w+) \{\n\t\t`
+	needsFlag := regexp.MustCompile(withoutFlag + `t\.Skip`)
+	passesWithoutFlag := regexp.MustCompile(withoutFlag + `(t\.Log.*\n\t\t)?return`)
 	tests := sourceTests(t)
 	packages, err := testedPackages(t.Context())
 	check(t, err)
@@ -58,42 +61,23 @@ func TestSearchRunsEveryTest(t *testing.T) {
 		switch {
 		case !isBuilt || !slices.ContainsFunc(fullSuites(packages), hasPackage):
 			t.Errorf("no suite builds %s of %s/%s", test.name, test.folder, test.file)
+		case passesWithoutFlag.MatchString(test.body):
+			t.Errorf("%s passes without its flag, and should skip", test.name)
 		case needsFlag.MatchString(test.body) && elsewhere[test.name] == "" && !slices.ContainsFunc(longSuites(), namesTest):
 			t.Errorf("%s needs a flag, which no long suite gives it", test.name)
 		}
 	}
 }
 
-// The go command succeeds if -run names a test that does not exist, so a renamed test would silently leave the gate.
+// The go command succeeds if -run names a test that does not exist, so a renamed test would silently not run.
 func TestNamedTestsExist(t *testing.T) {
 	tests := sourceTests(t)
-	for _, file := range []string{"Makefile", ".ci/arm64", ".ci/beside-minio", ".ci/upgrade",
+	for _, file := range []string{".ci/arm64", ".ci/sim-bugs", ".ci/upgrade",
 		failedSeedsFile, "integration/search/long_suites.go"} {
 		for _, name := range regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(readText(t, file), -1) {
-			if name == "TestGoFiles" { // a field in the output of go list
-				continue
-			}
 			if !slices.ContainsFunc(tests, func(test sourceTest) bool { return test.name == name }) {
 				t.Errorf("%s names %s, which does not exist", file, name)
 			}
-		}
-	}
-}
-
-// A test that moves to another package would silently leave the gate, too.
-func TestEndToEndTestsAreInItsPackages(t *testing.T) {
-	tests := sourceTests(t)
-	recipe := regexp.MustCompile(`(?s)\nend-to-end:.*?\n\n`).FindString(readText(t, "Makefile"))
-	names := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(recipe, -1)
-	if len(names) == 0 {
-		t.Fatal("make end-to-end names no test")
-	}
-	for _, name := range names {
-		runs := func(test sourceTest) bool {
-			return test.name == name && slices.Contains(strings.Fields(recipe), test.folder)
-		}
-		if !slices.ContainsFunc(tests, runs) {
-			t.Errorf("make end-to-end lacks the package of %s", name)
 		}
 	}
 }

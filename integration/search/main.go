@@ -1,6 +1,7 @@
-// Command search looks for bugs until its time is up. In each round it draws a new seed, and runs all tests in a
-// random order of suites, followed by the long suites. It says how to repeat each failure, and adds the seed to the
-// gate. "make search" runs it in the root of the repository, see docs/internals/testing.md.
+// Command search varies the seeds, the timing and the sizes of the tests that "make test-all" runs once. In each round
+// it draws a new seed, and runs the suites in a random order, followed by the long suites. It says how to repeat each
+// failure, and adds the seed to the gate. "make search" runs it in the root of the repository, see
+// docs/internals/testing.md.
 package main
 
 import (
@@ -20,6 +21,7 @@ import (
 
 // search holds the options of the command.
 type search struct {
+	limit    time.Duration
 	seed     uint64
 	only     string
 	run      string
@@ -29,7 +31,7 @@ type search struct {
 
 func main() {
 	var s search
-	limit := flag.Duration("for", time.Hour, "the time limit")
+	flag.DurationVar(&s.limit, "for", time.Hour, "the time limit; 0: run one round to its end")
 	replay := flag.Bool("failed-seeds", false, "only replay the seeds that have failed before, as the gate does")
 	flag.Uint64Var(&s.seed, "seed", 0, "run a single round with this seed")
 	flag.StringVar(&s.only, "only", "", "the names of the suites to run, separated by commas (default: all)")
@@ -41,8 +43,11 @@ func main() {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, *limit)
-	defer cancel()
+	if s.limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.limit)
+		defer cancel()
+	}
 	work := s.rounds
 	if *replay {
 		work = replayFailedSeeds
@@ -68,7 +73,11 @@ func (s search) rounds(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := s.round(ctx, suites, seed); err != nil || s.seed != 0 || ctx.Err() != nil {
+		err = s.round(ctx, suites, seed)
+		if s.limit == 0 {
+			return errors.Join(err, ctx.Err()) // a release relies on the whole round
+		}
+		if err != nil || s.seed != 0 || ctx.Err() != nil {
 			return err
 		}
 	}

@@ -26,10 +26,10 @@ func (r result) String() string {
 	return fmt.Sprintf("%d tests passed, %d failed, %d skipped", r.passed, len(r.failures), r.skipped)
 }
 
-// goTest returns a "go test" command that runs slow tests too, and takes all its seeds from the given one.
+// goTest returns a "go test" command that runs long tests too, and takes all its seeds from the given one.
 func goTest(ctx context.Context, seed uint64, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"test", "-count=1", "-vet=off"}, args)...)
-	cmd.Env = append(os.Environ(), "MINI_OZONE_SLOW=true",
+	cmd.Env = append(os.Environ(), "MINI_OZONE_TESTS=long",
 		fmt.Sprint("MINI_OZONE_SEED=", seed), fmt.Sprint("RAPID_SEED=", seed))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that the time limit ends the tests and their servers too
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -32,7 +32,7 @@ func testedPackages(ctx context.Context) ([]string, error) {
 	return strings.Fields(strings.ReplaceAll(string(out), module, ".")), nil
 }
 
-// fullSuites returns suites that run all tests of the packages, with the slow ones and all random cases. Each package
+// fullSuites returns suites that run all tests of the packages, with the long ones and all random cases. Each package
 // that runs a store is tested a second time, with goroutines that start late.
 func fullSuites(packages []string) []suite {
 	var all []suite

@@ -2,6 +2,7 @@ package testenv
 
 import (
 	"cmp"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -17,6 +18,19 @@ func Seed(t testing.TB) uint64 {
 		t.Fatalf("MINI_OZONE_SEED must be a number: %v", err)
 	}
 	return seed
+}
+
+// Seeds yields n consecutive seeds, one for each case of a test. They begin with 0 unless the search varies Seed.
+func Seeds(t testing.TB, n int) iter.Seq[uint64] {
+	t.Helper()
+	first := (Seed(t) - 1) * uint64(n)
+	return func(yield func(uint64) bool) {
+		for i := range uint64(n) {
+			if !yield(first + i) {
+				return
+			}
+		}
+	}
 }
 
 // Rand returns a new generator that begins with Seed.

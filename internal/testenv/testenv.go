@@ -11,10 +11,14 @@ import (
 	"testing"
 )
 
+// RabbitMQ is the path of the program that the tool rabbitmq-server stands for.
+const RabbitMQ = "/usr/lib/rabbitmq/bin/rabbitmq-server"
+
 // tool is a program that tests run and the Debian package that contains it.
 type tool struct {
 	name, deb string
 	probe     []string // a command that succeeds if the tool works; nil: it is in PATH
+	onlyLong  bool     // only long tests need it, so the gate neither needs nor installs it
 }
 
 func tools() []tool {
@@ -47,6 +51,9 @@ func tools() []tool {
 		{name: "prometheus", deb: "prometheus"},
 		{name: "docker", deb: "docker.io", probe: []string{"docker", "info"}},
 		{name: "docker-compose", deb: "docker-compose"},
+		{name: "nats-server", deb: "nats-server", onlyLong: true},
+		// The rabbitmq-server in PATH is a wrapper for the system's service, which tests must not use.
+		{name: "rabbitmq-server", deb: "rabbitmq-server", probe: []string{"test", "-x", RabbitMQ}, onlyLong: true},
 	}
 }
 
@@ -58,10 +65,12 @@ func (t tool) works() bool {
 	return err == nil
 }
 
-// Missing returns the tools that this machine lacks and the Debian packages that contain them.
-func Missing() (names, packages []string) {
+// Missing returns the tools that this machine lacks and the Debian packages that contain them. Those that only long
+// tests need are included only if all is set.
+func Missing(all bool) (names, packages []string) {
 	for _, t := range tools() {
-		if !t.works() {
+		isNeeded := all || !t.onlyLong
+		if isNeeded && !t.works() {
 			names = append(names, t.name)
 			packages = append(packages, strings.Fields(t.deb)...)
 		}

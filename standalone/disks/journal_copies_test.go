@@ -143,7 +143,9 @@ func TestAStartOnFullDisksCompletesTheLastAppend(t *testing.T) {
 			mount := filepath.Dir(s.path(1))
 			size := "8m" // its ballast is smaller than a log file
 			if beginsFile {
-				testenv.Slow(t)
+				if testenv.Quick() {
+					t.Skip("only in the full form")
+				}
 				size = "256m"
 			}
 			testenv.MountTmpfs(t, mount, size)

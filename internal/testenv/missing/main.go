@@ -1,5 +1,5 @@
-// Command missing prints what this machine lacks to run every test, and the command that
-// installs it. With -packages it prints only the Debian packages, for scripts.
+// Command missing prints what this machine lacks to run the tests of the gate, and the command that installs it.
+// With -all it includes what only long tests need. With -packages it prints only the Debian packages, for scripts.
 package main
 
 import (
@@ -13,8 +13,9 @@ import (
 
 func main() {
 	packages := flag.Bool("packages", false, "print only the names of the missing Debian packages")
+	all := flag.Bool("all", false, "include the tools that only long tests need")
 	flag.Parse()
-	names, debs := testenv.Missing()
+	names, debs := testenv.Missing(*all)
 	if *packages {
 		fmt.Println(strings.Join(debs, " "))
 		return
