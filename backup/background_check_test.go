@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup/backend"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // slowLink delays some requests by ten minutes.
@@ -57,6 +58,7 @@ func (f *fixture) stepInTime(s *Service) error {
 }
 
 func TestPointsContinueDuringUpkeep(t *testing.T) {
+	testenv.Medium(t)
 	for _, method := range []string{http.MethodGet, http.MethodDelete, http.MethodPut} { // check, prune, renew
 		t.Run(method, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

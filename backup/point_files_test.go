@@ -11,10 +11,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/backup/backend"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
 func TestLargePointIsReadInParts(t *testing.T) {
+	testenv.Medium(t)
 	dir := t.TempDir()
 	repo, err := backend.Open(t.Context(), backend.Options{Address: dir, Password: "long enough"}, true)
 	if err != nil {

@@ -83,6 +83,7 @@ func (u *unreliable) wantAllBlocks(t *testing.T) {
 // TestNoFailedCallLeavesAPointIncomplete lets the first call of a round fail, then the second, and so on. Only a round
 // that reports the failure is repeated.
 func TestNoFailedCallLeavesAPointIncomplete(t *testing.T) {
+	testenv.Medium(t)
 	u, w := newUnreliable(t, "http://key:secret@host/bucket")
 	for _, base := range []bool{true, false} {
 		for n, struck := int64(1), true; struck; n++ {

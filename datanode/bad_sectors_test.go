@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -89,6 +90,7 @@ func (r *rig) listed(i int) int {
 }
 
 func TestRebuiltShardLacksOnlyTheDamagedStripe(t *testing.T) {
+	testenv.Medium(t)
 	r := newShardRig(t)
 	r.convert(ompb.Scheme{Data: 1, Parity: 3})
 	r.wipe(1)

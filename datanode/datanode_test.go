@@ -24,6 +24,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -533,6 +534,7 @@ func TestDirectoriesThatAreRefused(t *testing.T) {
 // that the datanode keeps its id. A flipped bit can give another valid UUID, under which om
 // would not know the blocks.
 func TestDamagedIDFilesAreRestored(t *testing.T) {
+	testenv.Medium(t)
 	cfg, om := config(t), newOM()
 	cfg.Dirs = cfg.Dirs[:1]
 	s, err := datanode.Open(cfg, []datanode.OM{om}, zerolog.Nop())

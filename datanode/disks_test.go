@@ -352,6 +352,7 @@ func TestSwappedDisks(t *testing.T) {
 // A real disk fills up with blocks, and then with another file. Writes fail with DiskFull, no
 // block is lost, and writes succeed again when there is space.
 func TestRealFullDisk(t *testing.T) {
+	testenv.Medium(t)
 	disk := t.TempDir()
 	testenv.MountTmpfs(t, disk, "32m")
 	cfg, om := config(t), newOM()
@@ -451,7 +452,7 @@ func TestRealFullDisk(t *testing.T) {
 
 // The disk fails while only om's metadata changes. The next regular check is far away.
 func TestFailedWriteOfOMStateChecksTheDisk(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	om, cfg := newOM(), config(t)
 	cfg.DiskCheckInterval, cfg.Cluster = 24*time.Hour, onlyCluster("CID-1")

@@ -418,6 +418,7 @@ func (r *rig) same(a, b int) {
 
 // A repair can create a removed replica again. Late writes of clients cannot.
 func TestReconcileAfterRemoval(t *testing.T) {
+	testenv.Medium(t)
 	r := newRig(t, 2)
 	want := r.fill(0, true)
 	r.closeContainer(0)
@@ -533,6 +534,7 @@ func flip(t *testing.T, cfg datanode.Config, what []byte) {
 // Single blocks are reconciled after a reader has reported them. They are verified, and replaced
 // from the only source that has good bytes.
 func TestReconcileOneBlock(t *testing.T) {
+	testenv.Medium(t)
 	r := newRig(t, 3)
 	want := r.fill(0, true)
 	for local, data := range want {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
@@ -67,6 +68,7 @@ func TestReconcileInPlaceBringsWhatMayBeCommitted(t *testing.T) {
 // An unhealthy replica without any other copy is not replaced by a log that lacks its
 // unreadable blocks.
 func TestReconcileKeepsTheOnlyReplica(t *testing.T) {
+	testenv.Medium(t)
 	r := newRig(t, 2)
 	want := r.fill(0, true)
 	for local, data := range want {

@@ -11,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -128,6 +129,7 @@ func (r *shardRig) wipe(i int) {
 
 // TestConversionsKeepEveryBlock: also one that om does not list yet, and also into shards that were removed before.
 func TestConversionsKeepEveryBlock(t *testing.T) {
+	testenv.Medium(t)
 	r := newShardRig(t)
 	for _, s := range []ompb.Scheme{{Data: 2, Parity: 2}, {Data: 3, Parity: 2}, {}, {Data: 1, Parity: 3}, {Data: 2, Parity: 2}} {
 		r.convert(s)
@@ -148,6 +150,7 @@ func TestConversionsKeepEveryBlock(t *testing.T) {
 }
 
 func TestShardsAreRebuilt(t *testing.T) {
+	testenv.Medium(t)
 	r := newShardRig(t)
 	r.convert(ompb.Scheme{Data: 2, Parity: 2})
 	for _, pair := range [][4]int{{0, 3, 1, 2}, {1, 2, 0, 3}} {
@@ -170,6 +173,7 @@ func TestShardsAreRebuilt(t *testing.T) {
 
 // TestAConversionWaitsForAllSources: one that does not answer may be needed for a block that om does not list yet.
 func TestAConversionWaitsForAllSources(t *testing.T) {
+	testenv.Medium(t)
 	r := newShardRig(t)
 	r.convert(ompb.Scheme{Data: 2, Parity: 2})
 	r.stop(3)
@@ -187,6 +191,7 @@ func TestAConversionWaitsForAllSources(t *testing.T) {
 
 // TestDamagedPiecesAreReplaced: the logs of three shards are damaged, each in another block.
 func TestDamagedPiecesAreReplaced(t *testing.T) {
+	testenv.Medium(t)
 	r := newShardRig(t)
 	r.convert(ompb.Scheme{Data: 2, Parity: 2})
 	for i, piece := range [][]byte{r.blocks[2][100:200], r.blocks[3][1<<20:][:100], nil} {

@@ -15,6 +15,7 @@ import (
 // TestRandomClockHistories takes one machine through boots, sleeps and steps of its clock. The true time decides what
 // may have expired, what must have, and which state a date names. Each exception is one of docs/limits.md.
 func TestRandomClockHistories(t *testing.T) {
+	testenv.Medium(t)
 	testenv.WithoutRace(t)
 	for i := range testenv.Cases(30) {
 		mode := []string{"secure", "open", "secured later"}[i%3]

@@ -21,6 +21,7 @@ import (
 // TestOMsCompareTheirRows: om3 has lost a volume unnoticed, so it alone creates that volume a second time. The status
 // reports the difference while two oms run. With the third, om3 is outvoted and gets the metadata of the others.
 func TestOMsCompareTheirRows(t *testing.T) {
+	testenv.Medium(t)
 	testenv.NeedPatch(t, table.Patched())
 	simnet.Run(t, func(t *testing.T) {
 		g := newGroup(t)

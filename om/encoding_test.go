@@ -44,7 +44,7 @@ func stripeLease(t *testing.T, s *Server, body bodySize, exclude ...string) (*om
 
 // TestStripesNarrow: missing and full datanodes cost data shards, never parity.
 func TestStripesNarrow(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const large, small = largeBody, smallBody
 	cfg, _ := testConfig(t, t.TempDir())
 	s := openServer(t, cfg)

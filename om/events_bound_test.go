@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -18,6 +19,7 @@ import (
 // If too many events wait for a target that is down, the oldest are dropped. The newest are delivered
 // when it is back. Events for a target that is no longer configured are limited too.
 func TestEventsAreBounded(t *testing.T) {
+	testenv.Medium(t)
 	var up atomic.Bool
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if !up.Load() {

@@ -41,6 +41,7 @@ func submitAny(t *testing.T, servers []*Server, req *ompb.Request) *Server {
 // The next leader delivers all events that the last one could not deliver. Repetitions aside, they
 // arrive in order.
 func TestEventsSurviveAFailOver(t *testing.T) {
+	testenv.Medium(t)
 	var mu sync.Mutex
 	var up bool
 	var got []string

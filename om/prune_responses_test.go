@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -15,6 +16,7 @@ import (
 
 // The daily cleaning goes on until it is done, although each batch removes at most 4,096 rows.
 func TestCleaningRemovesEverything(t *testing.T) {
+	testenv.Medium(t)
 	cfg, _ := testConfig(t, t.TempDir())
 	s := openServer(t, cfg)
 	ref := makeBucket(t, s)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -39,6 +40,7 @@ func (g *group) knows(id, volume string) bool {
 // TestMajorityGoesBack: om1 and om2 were put back to older copies while om3 was off, and no other server knew what
 // they had acknowledged. They go on, and om3 returns with changes that they lack. It must not go on with them.
 func TestMajorityGoesBack(t *testing.T) {
+	testenv.Medium(t)
 	simnet.Run(t, func(t *testing.T) {
 		g := newGroup(t)
 		g.form()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/tasks"
@@ -14,6 +15,7 @@ import (
 
 // Ten times the buckets cost about ten times the rows at most, and a page costs the same.
 func TestRowsReadWithManyBuckets(t *testing.T) {
+	testenv.Medium(t)
 	const few, many = 100, 1000
 	smallPasses, smallPages := countRowsRead(t, few)
 	largePasses, largePages := countRowsRead(t, many)

@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -281,6 +282,7 @@ func TestCreatorOfTheKeysLeadsLater(t *testing.T) {
 }
 
 func TestSecretKeyChangesWithRollingRestarts(t *testing.T) {
+	testenv.Medium(t)
 	simnet.Run(t, func(t *testing.T) {
 		g, admin := newGroup(t), filepath.Join(t.TempDir(), "admin.key")
 		oldKey, newKey := string(keyfile.New()), string(keyfile.New())

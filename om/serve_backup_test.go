@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -97,6 +98,7 @@ func TestFewDatanodesKeepBackups(t *testing.T) {
 // TestOnlyOMFromAnOlderCopy: the only om is started with an older copy of its directory. A datanode
 // reports newer changes, so om ends, until an administrator accepts the loss.
 func TestOnlyOMFromAnOlderCopy(t *testing.T) {
+	testenv.Medium(t)
 	cfg, _ := testConfig(t, t.TempDir())
 	s := openServer(t, cfg)
 	n := newNode(t, s, "dn1")

@@ -26,6 +26,7 @@ func secureServer(t *testing.T, dir string) (*Server, *clock) {
 // om issues tokens that datanodes accept, only for the requested blocks. It stores no tokens, and its
 // files have the keys only encrypted.
 func TestTokens(t *testing.T) {
+	testenv.Medium(t)
 	dir := t.TempDir()
 	s, clk := secureServer(t, dir)
 	defer closeServer(t, s)

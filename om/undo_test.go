@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -26,6 +27,7 @@ func forkBucket(source *ompb.BucketRef, name string) (*ompb.Request, *ompb.Bucke
 // TestDeletionsFreeSpaceInAFullStore: with the default window, the blocks of deleted objects stay while there is space.
 // When there is none, those of a short-lived object are deleted, and the status says how to free the others.
 func TestDeletionsFreeSpaceInAFullStore(t *testing.T) {
+	testenv.Medium(t)
 	cfg, _ := testConfig(t, t.TempDir())
 	cfg.History = DefaultConfig().History
 	cfg.Secure = true // protects the first object

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -15,6 +16,7 @@ import (
 // TestUpgradeToTheNextRelease upgrades a group, one om after the other, to a release whose new feature is the creation
 // of volumes. The feature is refused until the upgrade is finalized, and that needs every om and datanode.
 func TestUpgradeToTheNextRelease(t *testing.T) {
+	testenv.Medium(t)
 	simnet.Run(t, func(t *testing.T) {
 		g := newGroup(t)
 		g.form()

@@ -10,7 +10,7 @@ import (
 
 // TestFromAnotherModule runs the example in a module of its own, which gets the original badger.
 func TestFromAnotherModule(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const script = `root=$(dirname "$PWD") module=github.com/mini-ozone/mini-ozone
 		cp ../go.mod ../go.sum testdata/example/* "$0"
 		cd "$0"

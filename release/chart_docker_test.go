@@ -24,6 +24,7 @@ const (
 // TestPodsInDocker backs up one server to a store with a private certificate, restores it as one server and as a
 // cluster, replaces volumes of that cluster, and overloads its gateway.
 func TestPodsInDocker(t *testing.T) {
+	testenv.Medium(t)
 	if *image == "" {
 		t.Skip("needs -image; .ci/kubernetes runs this test every night")
 	}

@@ -21,7 +21,7 @@ func check(t *testing.T, err error) {
 // The budgets count pods, so a node can be drained only if it has one server of each kind. The rule must hold without
 // labels for zones, and beside the user's own rules.
 func TestOneServerOfAKindPerNode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := render(t, `om.pod.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution=[{"topologyKey":"x"}]`)
 	for name, want := range map[string]int{"store-om": 2, "store-datanode": 1} {
 		rules := c.named(t, name).template.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
@@ -51,7 +51,7 @@ func TestOneServerOfAKindPerNode(t *testing.T) {
 
 // Helm waits for all claims before it runs hooks, and most claims are bound only for a pod.
 func TestBackupVolumeIsUsedAtInstallation(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	text, err := template(t, `keys.secret="given" backup.schedule="@yearly"`, "ozone", "helm", "--no-hooks")
 	check(t, err)
 	c := parse(t, text)
@@ -62,7 +62,7 @@ func TestBackupVolumeIsUsedAtInstallation(t *testing.T) {
 
 // Every container trusts the private authorities, and derives its buffers from its own memory limit.
 func TestAuthoritiesAndMemoryOfAllContainers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, p := range render(t, `tls.authorities="cert" restore.enabled=true`).pods {
 		for _, container := range slices.Concat(p.template.Spec.InitContainers, p.template.Spec.Containers) {
 			if !slices.ContainsFunc(container.VolumeMounts, func(m corev1.VolumeMount) bool {
@@ -81,7 +81,7 @@ func TestAuthoritiesAndMemoryOfAllContainers(t *testing.T) {
 
 // TestInitContainers checks which pods restore, and which prepare new volumes. TestPodsInDocker runs these commands.
 func TestInitContainers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const restore = `restore={"enabled":true,"options":["--point","p"]}`
 	cluster, server := render(t, restore), render(t, restore+" server.enabled=true")
 	for _, c := range []struct {
@@ -101,7 +101,7 @@ func TestInitContainers(t *testing.T) {
 }
 
 func TestAsADependency(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	parent := t.TempDir()
 	check(t, os.CopyFS(parent+"/charts/ozone", os.DirFS("helm")))
 	check(t, os.WriteFile(parent+"/Chart.yaml", []byte(`{apiVersion: v2, name: loki, version: 1.0.0,

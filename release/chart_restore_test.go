@@ -11,7 +11,7 @@ import (
 
 // The advice for machines is wrong in the chart, which has its own keys and starts the servers.
 func TestRestoreGivesNoAdviceForMachines(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	image := buildImagePrograms(t)
 	data := t.TempDir()
 	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(data))

@@ -20,7 +20,7 @@ const setupValues = `buckets=[{"name":"photos","versioning":true}]
 
 // TestSetupJob runs the job's script against a real store, as an installation and several upgrades would.
 func TestSetupJob(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	image := buildImagePrograms(t)
 	store := ozonetest.Start(t, ozonetest.Secure(),
 		ozonetest.Set("mini.s3g.root.access.key", "admin"), ozonetest.Set("mini.s3g.root.secret.key", "root-password"))
@@ -82,7 +82,7 @@ func secretVariables(container corev1.Container, secrets map[string]string) (env
 // Helm would run a hook only when a parent chart's application is ready, which may need the buckets. And it would wait
 // for the hook during a recovery. An ordinary job must get a new name for new values, or it would not run again.
 func TestSetupJobIsNoHook(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	jobName := func(values string) string {
 		text, err := template(t, `keys.secret="given" `+values, "ozone", "helm", "--no-hooks")
 		check(t, err)
@@ -114,7 +114,7 @@ func testPod(t *testing.T, values string) pods {
 
 // TestHelmTest runs the command of the chart's test against a real store.
 func TestHelmTest(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	pod := testPod(t, "").template
 	if hook := pod.Annotations["helm.sh/hook"]; hook != "test" {
 		t.Errorf("the pod is the hook %q, want test", hook)

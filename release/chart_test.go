@@ -192,7 +192,7 @@ func grow[T any](list *[]T) *T {
 
 // TestChart checks the references between the objects, and the configuration of every server.
 func TestChart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, c := range []struct{ name, values, pods, others string }{
 		{"defaults", ``, "store-datanode 3, store-gateway 2, store-om 3", ""},
 		{"server", `server.enabled=true metrics="annotations" tls.secret="cert"`, "store-server 1", ""},
@@ -235,7 +235,7 @@ func TestChart(t *testing.T) {
 
 // Only one datanode may be away or wait for its rebuild, and the others must be able to reach it meanwhile.
 func TestBudgetWaitsForTheRebuild(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const name = "store-datanode"
 	c := render(t, "")
 	p := c.named(t, name)
@@ -256,7 +256,7 @@ func TestBudgetWaitsForTheRebuild(t *testing.T) {
 
 // TestNetworkPolicies checks which ports strangers can reach, and that all pods of the store can reach each other.
 func TestNetworkPolicies(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for values, want := range map[string]string{
 		`backup.schedule="@daily"`:                  "store-datanode; store-gateway s3; store-om",
 		`metrics="PodMonitor"`:                      "store-datanode web; store-gateway s3 web; store-om web",
@@ -463,7 +463,7 @@ func checkSettings(t *testing.T, p pods, container corev1.Container) {
 
 // TestValues checks that values.yaml explains every value, that each changes something, and that others are refused.
 func TestValues(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	text, err := os.ReadFile("helm/values.yaml")
 	if err != nil {
 		t.Fatal(err)

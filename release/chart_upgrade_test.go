@@ -102,7 +102,7 @@ func (n namespace) render(t *testing.T, values string, args ...string) chart {
 
 // TestRefusals tries values that would replace the keys or serve an empty store, and then follows the advice.
 func TestRefusals(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const keys = `keys.secret="given" `
 	for _, c := range []struct {
 		name                   string
@@ -137,7 +137,7 @@ func TestRefusals(t *testing.T) {
 
 // Generated keys are no part of the release, whose rollback would bring back older keys.
 func TestKeysAreGeneratedOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const name = "app-ozone-keys"
 	n := namespace{}
 	if keys := n.render(t, "").secrets[name]; len(keys) != 5 {
@@ -152,7 +152,7 @@ func TestKeysAreGeneratedOnce(t *testing.T) {
 }
 
 func TestFirstUpgradeWithGeneratedKeysRestartsNothing(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, values := range []string{`server.enabled=true`, `server.enabled=false`} {
 		installed := namespace{}.render(t, values)
 		entries, err := json.Marshal(installed.generated.Data)
@@ -168,7 +168,7 @@ func TestFirstUpgradeWithGeneratedKeysRestartsNothing(t *testing.T) {
 
 // Without access to the cluster, the chart cannot refuse. The pods of the empty store must then be unable to start.
 func TestPodsOfAnotherStoreDoNotStart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	identity := render(t, `server.enabled=true`).identity
 	if !*identity.Immutable {
 		t.Error("the identity can be replaced")
@@ -189,7 +189,7 @@ func TestPodsOfAnotherStoreDoNotStart(t *testing.T) {
 }
 
 func TestChangedSecretRestartsItsReaders(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const values = `keys.secret="given" tls.authorities="cert"`
 	before := namespace{}.render(t, values)
 	for _, c := range []struct{ secret, key, want string }{

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func notes(t *testing.T, version string) (string, error) {
@@ -14,6 +16,7 @@ func notes(t *testing.T, version string) (string, error) {
 
 // TestNotes: a version has its own section of the changelog as its notes, and without one there is no release.
 func TestNotes(t *testing.T) {
+	testenv.Medium(t)
 	first, err := notes(t, "v1.0.0")
 	if err != nil {
 		t.Fatalf("v1.0.0: %v\n%.300s", err, first)

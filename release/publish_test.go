@@ -35,7 +35,7 @@ done`
 // TestPublish publishes a release to a registry on this machine. cosign and gh, which need GitHub, only record their
 // arguments.
 func TestPublish(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.Need(t, "docker")
 	root := t.TempDir()
 	registry := serveRegistry(t)

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // TestUnits checks that the services of systemd start programs that the package has, with files that
 // it has.
 func TestUnits(t *testing.T) {
+	testenv.Medium(t)
 	packaged, err := os.ReadFile("deb")
 	if err != nil {
 		t.Fatal(err)
@@ -61,6 +63,7 @@ func TestUnits(t *testing.T) {
 
 // A server is not ready while it converts MinIO's folder, and Swarm stops a container that counts as unhealthy.
 func TestHealthCheckOutlastsAConversion(t *testing.T) {
+	testenv.Medium(t)
 	dockerfile, err := os.ReadFile("../compose/Dockerfile")
 	if err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ type workflow struct {
 // TestWorkflows checks the workflows of GitHub Actions with actionlint, and that their steps are commands of this
 // repository, so that they can also be run elsewhere.
 func TestWorkflows(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	files, err := filepath.Glob("../.github/workflows/*.yaml")
 	if err != nil {
 		t.Fatal(err)

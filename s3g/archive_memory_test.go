@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/standalone"
@@ -33,6 +34,7 @@ func liveHeap() int64 {
 
 // The oracle is Go's heap, so this test must not run in parallel with others.
 func TestPausedArchivesAreChargedForTheirMemory(t *testing.T) {
+	testenv.Medium(t)
 	cfg := s3g.DefaultConfig()
 	cfg.Secure = true
 	cfg.RootAccessKey = "root"

@@ -19,6 +19,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse/ssetest"
@@ -468,6 +469,7 @@ var xmlETag = regexp.MustCompile("<ETag>&quot;([^<]+)&quot;</ETag>")
 // An upload with two parts and one copied from an object with every other encryption can be read,
 // including ranges across parts.
 func TestEncryptedUploads(t *testing.T) {
+	testenv.Medium(t)
 	store, url := serveSSE(t)
 	const big = 5<<20 + 33
 	source := randomBody(3*sse.Chunk + 9)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 const forkOf = "x-amz-fork-source"
@@ -36,6 +37,7 @@ func TestForkThroughS3(t *testing.T) {
 
 // The oracle is the source itself: whatever its creator can read in a fork, that user can also read in the source.
 func TestForkShowsOnlyWhatItsCreatorCanRead(t *testing.T) {
+	testenv.Medium(t)
 	w := newTown(t)
 	w.ok("root", "PUT /bucket", "")
 	keys := []string{"open", "private/plan", "tagged", "x.key"}

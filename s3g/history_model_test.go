@@ -69,6 +69,7 @@ var modelKeys = []string{"a", "b", "dir/c", "dir/d", "dir/e/f", "z"}
 
 // TestHistoryAgainstAModel compares undo, exact undo, the undo of one user and of an undo, forks and purges with the model.
 func TestHistoryAgainstAModel(t *testing.T) {
+	testenv.Medium(t)
 	steps := 10_000
 	if testenv.Quick() || testenv.Race {
 		steps = 500

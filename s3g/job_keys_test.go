@@ -17,6 +17,7 @@ import (
 // A CI makes 5,000 keys a day, each with a policy, for an hour. Only the gateway's clock runs, so om's daily budget
 // gets no refill.
 func TestAKeyForEachJob(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	testenv.WithoutRace(t)
 	jobs := 5000

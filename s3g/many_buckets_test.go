@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
@@ -101,6 +102,7 @@ func (s *tenantStore) growTo(buckets int, areActive bool) {
 }
 
 func TestBucketListsReadAboutAPage(t *testing.T) {
+	testenv.Medium(t)
 	s := newTenantStore(t)
 	mixed := s.tenant("mixed", "team1/*", "team1", "team59", "team59*", "team591/*", "team2/folder/*", "team", "gone")
 	const ofMixed = "team1 team59 team590 team591"

@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // The lists of a large object come in pages, which never belong to an old version.
 func TestRangesOfAnObjectWithManyBlocks(t *testing.T) {
+	testenv.Medium(t)
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
 	grow := func(key, digit string, from, to int) {
@@ -37,6 +40,7 @@ func TestRangesOfAnObjectWithManyBlocks(t *testing.T) {
 }
 
 func TestPartsOfAnEncryptedObjectInPages(t *testing.T) {
+	testenv.Medium(t)
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
 	secret := bytes.Repeat([]byte{7}, 32)

@@ -48,7 +48,7 @@ func putWithKMS(t *testing.T, url, id string) {
 }
 
 func TestLastGatewayThatDecryptsAnObjectMustNotStop(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	secret := ":" + strings.Repeat("A", 43) + "=\n"
 	ring, err := sse.ParseKeyring([]byte("current" + secret + "old" + secret))
@@ -99,7 +99,7 @@ func awaitStopAnswer(t *testing.T, store *ozonetest.Cluster, url, reason string)
 }
 
 func TestStatusReportsVaultWhileRequestsFail(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	store, cfg := ozonetest.Start(t), ssetest.Vault(t, false, "remote")
 	vault, err := sse.NewVault(cfg)
@@ -129,7 +129,7 @@ func TestStatusReportsVaultWhileRequestsFail(t *testing.T) {
 }
 
 func TestIdleGatewayNoticesAFailingVault(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	store, cfg := ozonetest.Start(t), ssetest.Vault(t, false, "main")
 	cfg.Key = "main"
@@ -151,7 +151,7 @@ func TestIdleGatewayNoticesAFailingVault(t *testing.T) {
 }
 
 func TestDefaultKeyOfABucketIsTried(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	store := ozonetest.Start(t)
 	gateway := func(key string) string {
@@ -173,7 +173,7 @@ func TestDefaultKeyOfABucketIsTried(t *testing.T) {
 }
 
 func TestLostKeyIsForgottenWithItsLastObject(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	store := ozonetest.Start(t)
 	ring, err := sse.ParseKeyring(sse.NewKeyFile())

@@ -193,6 +193,7 @@ func (w *world) readsOf(t *testing.T, caller conformance.Signer, key, upload str
 // With random policies of users, roles, sessions and the bucket, a missing key is 404 exactly if a real listing with
 // that prefix succeeds. In MinIO's language it may also be 404 if the same request succeeds for a key that exists.
 func TestMissingKeyRevealsWhatAListingReveals(t *testing.T) {
+	testenv.Medium(t)
 	w := newWorld(t)
 	admin := w.administrator(t)
 	w.succeeds(t, admin, "PUT /lake", "")

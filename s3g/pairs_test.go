@@ -49,6 +49,7 @@ import (
 // model. It runs a pair in both orders, and then one request before each call that the other one makes to om. The
 // responses and the final state must be those of one of the two orders.
 func TestEveryPair(t *testing.T) {
+	testenv.Medium(t)
 	t.Setenv(cheapPasswords, "true")
 	for _, scene := range pairScenes() {
 		t.Run(scene.name, func(t *testing.T) {

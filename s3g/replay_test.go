@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
@@ -44,6 +45,7 @@ type player struct {
 // settings, finds nothing to change, changes everything and deletes it. boto3 1.43 also uses
 // temporary credentials.
 func TestRecordedClients(t *testing.T) {
+	testenv.Medium(t)
 	files, err := filepath.Glob("testdata/replay/*.jsonl")
 	if err != nil {
 		t.Fatal(err)

@@ -35,7 +35,7 @@ func (s *rekeyedStore) interruptRewrap(after int64, keys string) uint64 {
 }
 
 func TestInterruptedRewrapIsResumedAndReportsItsProgress(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	const objects = 150 // more than a batch
 	s, paths := startWithKeys(t, "old:A"), []string{}

@@ -89,7 +89,7 @@ func (s *rekeyedStore) awaitNote(pattern string) {
 }
 
 func TestRewrapChangesNothingThatClientsSee(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	s, aes := startWithKeys(t, "old:A", "tenant:B"), []string{sseName, "AES256"}
 	s.must("PUT", "/plain", "")
@@ -130,7 +130,7 @@ func TestRewrapChangesNothingThatClientsSee(t *testing.T) {
 }
 
 func TestRewrapFailsWhileAnOldKeyIsNeeded(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	s := startWithKeys(t, "lost:A")
 	s.must("PUT", "/bucket", "")

@@ -32,6 +32,7 @@ type copyModel struct {
 // TestRandomRangeCopies copies ranges of objects and of their copies, deletes objects, and undoes that. A range of whole
 // blocks must take no new ones, the quota must count every copy, and a purge must free just the blocks of no key.
 func TestRandomRangeCopies(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	random := testenv.Rand(t)
 	m := &copyModel{T: t, objects: map[string][]string{}, seen: map[[2]uint64]bool{}}

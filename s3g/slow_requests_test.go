@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/standalone"
@@ -135,6 +136,7 @@ func TestSlowAdministrationIsJudgedByThePresentRights(t *testing.T) {
 }
 
 func TestSlowArchiveEndsWithItsPermission(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	w := newTown(t)
 	clerk := w.clerk("s3:*")

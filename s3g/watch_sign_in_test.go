@@ -21,6 +21,7 @@ import (
 )
 
 func TestSignOnFailuresAndANewClientSecret(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	cluster, p, cfg := ozonetest.Start(t, ozonetest.Secure()), conformance.NewProvider(t), s3g.DefaultConfig()
 	const path = "/.well-known/openid-configuration"

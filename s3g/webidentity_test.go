@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 )
 
@@ -22,6 +23,7 @@ func providerARN(p *conformance.Provider) string {
 }
 
 func TestWebIdentity(t *testing.T) {
+	testenv.Medium(t)
 	w, p := newWorld(t), conformance.NewProvider(t)
 	admin := w.administrator(t)
 	name := strings.TrimPrefix(p.URL, "http://")

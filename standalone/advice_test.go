@@ -69,7 +69,7 @@ func (m *machine) holdRepairs() (resume func()) {
 }
 
 func TestAdviceForADiskThatIsLostForGood(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	m := newMachine(t, 3, nil)
 	m.await("disk1:ok disk2:ok disk3:ok")
 	old, resume := m.disksWithoutTables(), m.holdRepairs()
@@ -97,7 +97,7 @@ func TestAdviceForADiskThatIsLostForGood(t *testing.T) {
 }
 
 func TestAdviceForTooManyLostDisks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	m := newMachine(t, 4, nil)
 	gone := m.disksWithoutTables()
 	for _, dir := range gone {
@@ -110,7 +110,7 @@ func TestAdviceForTooManyLostDisks(t *testing.T) {
 }
 
 func TestAdviceToRecoverAReadOnlyStore(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	m := newMachine(t, 3, nil)
 	m.await("disk1:ok disk2:ok disk3:ok")
 	left := filepath.Dir(m.tables())
@@ -127,7 +127,7 @@ func TestAdviceToRecoverAReadOnlyStore(t *testing.T) {
 }
 
 func TestAdviceForAnUnusedFolder(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	folder := t.TempDir()
 	m := newMachine(t, 2, nil)
 	m.must(os.WriteFile(filepath.Join(folder, "other"), []byte("other"), 0o600))
@@ -164,7 +164,7 @@ func (m *machine) fillWithOtherFile(member int) {
 
 // A disk with the journal is lost while other files fill the only disk without the journal.
 func TestAdviceWithoutSpaceForTheJournal(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	m := newMachine(t, 4, func(o *Options) {
 		o.TablesDir = t.TempDir()
 		useSmallDisks(t, o)
@@ -181,7 +181,7 @@ func TestAdviceWithoutSpaceForTheJournal(t *testing.T) {
 }
 
 func TestAdviceForUnavailableMetadata(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	var starting sync.Mutex // the test holds it to make a start of om slow
 	m := newMachine(t, 2, func(o *Options) {
 		o.Host.LaunchOM = OMCommand(func() *exec.Cmd {
@@ -202,7 +202,7 @@ func TestAdviceForUnavailableMetadata(t *testing.T) {
 
 // Other programs have filled all disks, and om fails at every start until there is space again.
 func TestAdviceForUnavailableMetadataOnFullDisks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	var isFull atomic.Bool
 	m := newMachine(t, 2, func(o *Options) {
 		useSmallDisks(t, o)
@@ -227,7 +227,7 @@ func TestAdviceForUnavailableMetadataOnFullDisks(t *testing.T) {
 }
 
 func TestAdviceForADamagedJournal(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	m := newMachine(t, 2, nil)
 	var logs []string
 	for len(logs) < 2 {

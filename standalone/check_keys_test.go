@@ -14,6 +14,7 @@ import (
 
 // With one folder, the server's memory has the last good copy of a damaged key.
 func TestCheckSavesTheKeyOfADamagedFile(t *testing.T) {
+	testenv.Medium(t)
 	dir := testenv.FastTempDir(t)
 	c, path := start(t, Options{DataDir: dir}), filepath.Join(dir, disks.SSEKey)
 	key, err := os.ReadFile(path)

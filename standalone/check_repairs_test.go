@@ -47,7 +47,7 @@ func flipUnits(t *testing.T, path string, units ...int) {
 
 // Each unit has just enough good copies, so each repair also needs the log that it repairs.
 func TestScatteredDamageHeals(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for scheme, units := range map[string][][]int{"none": {{0, 1}, {1, 2}, {0, 2}}, "rs-2-1-1024k": {{0}, {1}, {2}}} {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()
@@ -66,7 +66,7 @@ func TestScatteredDamageHeals(t *testing.T) {
 }
 
 func TestTheOnlyLogIsWrittenAgain(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	body := randomBody(1, 1000)
 	c, logs := startWithVictim(t, 1, "none", body)

@@ -101,7 +101,7 @@ func replaceByCopy(path string, _ int64) error {
 
 // Each kind of damage is done to a running store. The check names the object, and has the damage repaired.
 func TestCheckFindsDamagedFiles(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, damage := range map[string]struct {
 		do       func(path string, payload int64) error
 		readData bool
@@ -145,6 +145,7 @@ func TestCheckFindsDamagedFiles(t *testing.T) {
 }
 
 func TestNothingIsDeletedAfterAContradiction(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	o := Options{DataDir: t.TempDir(), Conf: set(t, map[string]string{
 		"ozone.om.block.deleting.grace": "1ms", "ozone.block.deleting.service.interval": "100ms",
@@ -213,6 +214,7 @@ func TestCheckRunsByItself(t *testing.T) {
 }
 
 func TestCheckOnSeveralDisks(t *testing.T) {
+	testenv.Medium(t)
 	m := newMachine(t, 4, nil)
 	mustPassCheck(t, m.Cluster)
 	for n := 1; n <= 4; n++ {
@@ -241,7 +243,7 @@ func TestCheckOnSeveralDisks(t *testing.T) {
 
 // The only om goes on, so that its metadata can still be backed up.
 func TestCheckFindsADamagedManifest(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := start(t, Options{DataDir: t.TempDir()})
 	if err := flipBit(filepath.Join(c.DataDir(), "om", "table", "MANIFEST"), 13); err != nil {
@@ -295,6 +297,7 @@ func TestCheckFindsAnUnknownContainer(t *testing.T) {
 
 // Clients write, overwrite and delete, while om closes, fences, converts and empties small containers.
 func TestCheckRaisesNoFalseAlarm(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	settings := hasty(t)
 	maps.Copy(settings, map[string]string{

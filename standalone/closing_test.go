@@ -126,6 +126,7 @@ func nothing(container uint64) *dnpb.WriteRequest {
 
 // If a container closes while a block is written to it, it still accepts the rest of the block.
 func TestContainerClosesDuringAStream(t *testing.T) {
+	testenv.Medium(t)
 	for _, nodes := range []int{1, 3} {
 		settings := set(t, map[string]string{"hdds.heartbeat.interval": "100ms"})
 		c := start(t, Options{DataDir: t.TempDir(), Datanodes: nodes, Conf: settings})
@@ -147,7 +148,7 @@ func TestContainerClosesDuringAStream(t *testing.T) {
 
 // Many streams write to small containers, which are full soon.
 func TestTinyContainers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	settings := map[string]string{"ozone.scm.container.size": "8MB", "ozone.scm.block.size": "4MB", "hdds.heartbeat.interval": "100ms"}
 	c := start(t, Options{DataDir: t.TempDir(), Datanodes: 3, Conf: set(t, settings)})
 	bucket := openBucket(t, c)

@@ -46,7 +46,7 @@ func rot(t *testing.T, tables, text string) {
 // TestOnlyOMNamesItsBackup: a table of the only om is damaged while it runs. The store gives no wrong answer, stops,
 // and names a command that brings the objects back.
 func TestOnlyOMNamesItsBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dir := t.TempDir()
 	copies := filepath.Join(dir, "datanode-1", "om-backup")
 	c := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{"mini.datanode.om.backup.interval": "20ms"})})
@@ -116,6 +116,7 @@ func getNeedle(ctx context.Context, c *Cluster) error {
 // TestDamagedTablesAreBuiltAgain: on several disks, a table is damaged while om runs. Every answer is right or 503, and
 // the store heals by itself.
 func TestDamagedTablesAreBuiltAgain(t *testing.T) {
+	testenv.Medium(t)
 	testenv.NeedPatch(t, table.Patched())
 	m := newMachine(t, 3, nil)
 	do(t, "PUT", m.Endpoint()+"/bucket/needle", []byte("found"))
@@ -142,7 +143,7 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 
 // The only om has nothing but this backup to recover from.
 func TestCheckReplacesADamagedMetadataBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	copies := filepath.Join(dir, "datanode-1", "om-backup")

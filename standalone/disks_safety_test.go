@@ -15,6 +15,7 @@ import (
 
 // The folders of a test share one file system. So a disk is named by its id, because its path stands for all of them.
 func TestOKToPullADisk(t *testing.T) {
+	testenv.Medium(t)
 	m := newMachine(t, 3, nil)
 	m.await("disk1:ok disk2:ok disk3:ok")
 	allowed := func(names ...string) bool {
@@ -51,7 +52,7 @@ func (m *machine) mayPull(n int) bool {
 
 // As soon as the second disk may be pulled, the first one must have a good copy again.
 func TestLastGoodCopyMayNotBePulled(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, damage := range map[string]func(m *machine, path string, payload int64){
 		"deleted":   func(m *machine, path string, _ int64) { m.must(os.Remove(path)) },
 		"truncated": func(m *machine, path string, payload int64) { m.must(os.Truncate(path, payload)) },

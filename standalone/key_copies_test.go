@@ -12,11 +12,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
 func TestKeysSurviveZeroedSectorsOnOneDisk(t *testing.T) {
+	testenv.Medium(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -116,6 +118,7 @@ func TestOverwrittenMasterKeyIsNotLost(t *testing.T) {
 }
 
 func TestUnreadableCopyOfAMasterKeyIsKept(t *testing.T) {
+	testenv.Medium(t)
 	for name, spoil := range map[string]func(path string) error{
 		"wrong mode": func(path string) error { return os.Chmod(path, 0o644) },
 		"read error": func(path string) error { // the server follows no link that leaves its folder
@@ -151,6 +154,7 @@ func TestLastCopyOfAMasterKeyStays(t *testing.T) {
 }
 
 func TestMasterKeyIsOverwrittenOnAllDisks(t *testing.T) {
+	testenv.Medium(t)
 	m := newMachine(t, 2, nil)
 	do(t, http.MethodPut, m.Endpoint()+"/bucket?encryption", []byte("<ServerSideEncryptionConfiguration><Rule>"+
 		"<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm>"+

@@ -15,7 +15,7 @@ import (
 
 // A sector of the only copy of a container becomes zeros, and there is no checkpoint, as after a crash.
 func TestZeroedSectorOfTheLastCopy(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, damage := range map[string]struct {
 		offset int
 		lost   []string

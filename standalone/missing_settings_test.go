@@ -12,6 +12,7 @@ import (
 )
 
 func TestDefaultPasswordDoesNotReplaceAChosenOne(t *testing.T) {
+	testenv.Medium(t)
 	dir := t.TempDir()
 	with := func(source, password string) Options {
 		settings := set(t, map[string]string{"ozone.security.enabled": "true", "mini.s3g.root.access.key": "root"})

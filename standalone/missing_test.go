@@ -20,7 +20,7 @@ import (
 // before most objects were written, and all containers are open. Blocks that one datanode lacks
 // are copied from the others. Objects whose blocks are missing everywhere are listed by name.
 func TestDatanodesRestoredFromOlderCopies(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	o := Options{DataDir: t.TempDir(), Datanodes: 3, Conf: set(t, map[string]string{
 		"hdds.scm.replication.thread.interval": "200ms", "mini.om.replication.settle": "100ms",
 	})}

@@ -22,6 +22,7 @@ func TestFullDiskOrQuotaIsNoDiskFailure(t *testing.T) {
 
 // om has failed several times. Without room for a rebuild, only the last complete tables can serve reads.
 func TestWhereTheTablesGoAfterFailures(t *testing.T) {
+	testenv.Medium(t)
 	m := newMachine(t, 3, func(o *Options) {
 		if err := o.Conf.Set("mini.disk.capacity", "128MB", "test"); err != nil {
 			t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 
 // The tests of the advice cause each problem in earnest. This test follows each kind from om to Prometheus's page.
 func TestEveryKindIsInTheStatusAndInTheMetric(t *testing.T) {
+	testenv.Medium(t)
 	t.Run("one folder", func(t *testing.T) { newMachineWithOneFolder(t, Options{}).reportEveryKind() })
 	t.Run("several disks", func(t *testing.T) { newMachine(t, 2, nil).reportEveryKind() })
 }

@@ -13,6 +13,7 @@ import (
 // TestReaderKeepsWhatItReads: a reader gets all of an object, even if the object was deleted and
 // the read takes longer than the grace period. The blocks are deleted after the last read.
 func TestReaderKeepsWhatItReads(t *testing.T) {
+	testenv.Medium(t)
 	t.Run("few blocks", func(t *testing.T) { readDeletedObjects(t, 1) })
 	t.Run("pages of blocks", func(t *testing.T) { readDeletedObjects(t, 160) })
 }

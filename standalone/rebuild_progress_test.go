@@ -13,7 +13,7 @@ import (
 )
 
 func TestProgressFollowsTheFilesOfTheNewDisk(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const objects, objectSize = 30, 1 << 20
 	const total = objects * objectSize
 	m := newMachine(t, 3, func(o *Options) {

@@ -112,6 +112,7 @@ func mustRead(t *testing.T, c *Cluster, name string, o client.Object, want []byt
 // and finds exactly the keys of the backup. The garbage collector does not delete the newer
 // blocks, their ids are not reused, and new objects can be stored.
 func TestRestoreOlderMetadata(t *testing.T) {
+	testenv.Medium(t)
 	dir, backups := t.TempDir(), t.TempDir()
 	c := start(t, Options{DataDir: dir})
 	bucket := openBucket(t, c)
@@ -203,6 +204,7 @@ func TestRestoreOlderMetadata(t *testing.T) {
 // so it lacks the bytes of an object. The object is listed, and reading it returns an error.
 // Everything else works.
 func TestRestoreNewerMetadata(t *testing.T) {
+	testenv.Medium(t)
 	dir, backups := t.TempDir(), t.TempDir()
 	c := start(t, Options{DataDir: dir})
 	bucket := openBucket(t, c)
@@ -251,7 +253,7 @@ func TestRestoreNewerMetadata(t *testing.T) {
 // TestRestoreFromDatanode: the disk of the only om is lost. The metadata is restored from the
 // copy on the datanode.
 func TestRestoreFromDatanode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dir := t.TempDir()
 	c := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{"mini.datanode.om.backup.interval": "20ms"})})
 	bucket := openBucket(t, c)
@@ -277,6 +279,7 @@ func TestRestoreFromDatanode(t *testing.T) {
 }
 
 func TestOlderBackupDoesNotSilentlyReplaceANewerOne(t *testing.T) {
+	testenv.Medium(t)
 	dir, older := t.TempDir(), t.TempDir()
 	newer := filepath.Join(dir, "datanode-1", "om-backup")
 	run := func(bucket string) {
@@ -311,6 +314,7 @@ func TestOlderBackupDoesNotSilentlyReplaceANewerOne(t *testing.T) {
 // TestOlderCopyOfOM: the directory of the only om is replaced by an older copy. The cluster stops
 // and writes nothing. It works again with the newest directory.
 func TestOlderCopyOfOM(t *testing.T) {
+	testenv.Medium(t)
 	dir := t.TempDir()
 	c := start(t, Options{DataDir: dir})
 	openBucket(t, c)

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -70,6 +71,7 @@ func TestSecureRestart(t *testing.T) {
 // TestSecureRestore restores a backup in secure mode. Without the key for S3 secrets, om refuses
 // to start. With the key, the secrets and the objects can be used again.
 func TestSecureRestore(t *testing.T) {
+	testenv.Medium(t)
 	dir, backups := t.TempDir(), t.TempDir()
 	o := Options{DataDir: dir, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})}
 	c := start(t, o)

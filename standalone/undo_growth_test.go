@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func TestUndoKeepsTheRedundancyOfAGrownStore(t *testing.T) {
+	testenv.Medium(t)
 	m, ref := newMachineWithOneFolder(t, Options{Host: testHost()}), client.S3Bucket("bucket")
 	do(t, http.MethodPut, m.Endpoint()+"/bucket", nil)
 	m.put()
@@ -28,6 +30,7 @@ func TestUndoKeepsTheRedundancyOfAGrownStore(t *testing.T) {
 }
 
 func TestUndeletedBucketGetsTheRedundancyOfAGrownStore(t *testing.T) {
+	testenv.Medium(t)
 	m, ref := newMachineWithOneFolder(t, Options{Host: testHost()}), client.S3Bucket("bucket")
 	do(t, http.MethodPut, m.Endpoint()+"/bucket", nil)
 	do(t, http.MethodPut, m.Endpoint()+"/bucket/key", []byte("content"))

@@ -15,6 +15,7 @@ import (
 )
 
 func TestStatusReportsAnOverwrittenSecretKey(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for name, o := range map[string]Options{
 		"one folder": {DataDir: t.TempDir()},

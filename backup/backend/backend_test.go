@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func must(t *testing.T, err error) {
@@ -24,6 +25,7 @@ func must(t *testing.T, err error) {
 }
 
 func TestEveryChangeIsNoticed(t *testing.T) {
+	testenv.Medium(t)
 	dir := t.TempDir()
 	p, err := Open(t.Context(), Options{Address: dir, Password: "long enough"}, true)
 	must(t, err)
@@ -74,6 +76,7 @@ func TestEveryChangeIsNoticed(t *testing.T) {
 
 // A disk that is not mounted leaves an empty folder. It gets no files, and nothing in it counts as damaged.
 func TestUnmountedFolder(t *testing.T) {
+	testenv.Medium(t)
 	dir := filepath.Join(t.TempDir(), "usb")
 	o := Options{Address: dir, Password: "long enough"}
 	p, err := Open(t.Context(), o, true)
@@ -104,6 +107,7 @@ func TestUnmountedFolder(t *testing.T) {
 }
 
 func TestKeyFiles(t *testing.T) {
+	testenv.Medium(t)
 	dir := t.TempDir()
 	o := Options{Address: dir + "/usb", Password: "long enough"}
 	p, err := Open(t.Context(), o, true)

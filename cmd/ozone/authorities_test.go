@@ -23,7 +23,7 @@ import (
 // On several disks, notifications are sent by another process than audit records. Both must trust the folder CAs.
 func TestServerTrustsPrivateAuthorities(t *testing.T) {
 	testenv.NeedPatch(t, table.Patched())
-	testenv.Slow(t)
+	testenv.Long(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -79,6 +79,7 @@ func TestServerTrustsPrivateAuthorities(t *testing.T) {
 
 // The image has no certificate files, so each program must contain the public authorities.
 func TestEveryProgramHasPublicAuthorities(t *testing.T) {
+	testenv.Medium(t)
 	const format = `{{if eq .Name "main"}}{{.ImportPath}} {{.Deps}}{{end}}`
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", format, "../...").Output()
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // The server executes itself again. That must not lose the signal that a supervisor has asked for at its own death.
 func TestServerEndsWithItsParent(t *testing.T) {
 	testenv.NeedPatch(t, table.Patched())
-	testenv.Slow(t)
+	testenv.Long(t)
 	cmd := exec.CommandContext(t.Context(), binary(t), "server", "--address", closedPort(t), t.TempDir())
 	cmd.Env = []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=secret-password"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

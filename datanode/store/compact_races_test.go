@@ -33,7 +33,7 @@ func TestBlockThatIsDeletedDuringACompactionIsErased(t *testing.T) {
 
 // About one deletion in ten thousand asks for a sync just before its log is replaced.
 func TestDeletionsDoNotWaitForAReplacedLog(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for round := 0; round < 500 && !t.Failed(); round++ {
 		d := startOn(t, vfstest.NewMem(0))
 		d.put(1)

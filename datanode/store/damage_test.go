@@ -162,6 +162,7 @@ func (x *session) check(t *testing.T, fsys vfs.FS) {
 // TestEveryDiskOperationFails fails operation 0, 1, 2 … until a session succeeds, with each kind
 // of error, and then simulates a power loss. Everything that was acknowledged must be there.
 func TestEveryDiskOperationFails(t *testing.T) {
+	testenv.Medium(t)
 	for _, cause := range []error{syscall.EIO, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS}[:testenv.Cases(4)] {
 		t.Run(cause.Error(), func(t *testing.T) {
 			for n := 0; ; n++ {
@@ -256,6 +257,7 @@ func onlyLog(t *testing.T, mem *vfstest.Mem) string {
 
 // Synced records are damaged, another block is acknowledged, and the power fails before a mark or a checkpoint.
 func TestDamageIsNotTakenForTheEndOfTheLog(t *testing.T) {
+	testenv.Medium(t)
 	const header, size = 4096, 200
 	for name, harm := range map[string]func(rest []byte){
 		"flipped bit": func(rest []byte) { rest[0] ^= 1 },

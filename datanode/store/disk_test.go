@@ -364,6 +364,7 @@ func TestDiskLeftOut(t *testing.T) {
 
 // The used space of a disk is the space of its containers, without other files.
 func TestUsedSpace(t *testing.T) {
+	testenv.Medium(t)
 	mem := vfstest.NewMem(1 << 30)
 	must(t, mem.MkdirAll("/other"))
 	f, err := mem.Create("/other/file")

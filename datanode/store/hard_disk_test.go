@@ -127,6 +127,7 @@ func rateSince(began time.Time, mibs int64) int64 {
 // One of eight concurrent uploads is read at 150 MB/s or more. That is also the rate at which the weekly scrub of 20 TB
 // takes 22 % of the disk's time.
 func TestHardDiskReadsConcurrentUploads(t *testing.T) {
+	testenv.Medium(t)
 	for _, runMemory := range []int64{0, 56 * mib} {
 		synctest.Test(t, func(t *testing.T) {
 			d := newHardDisk(t, runMemory)
@@ -160,7 +161,7 @@ var rebuildSeconds = flag.Int("rebuild.seconds", 1, "for which TestHardDiskIsReb
 
 // A rebuild copies two containers from one hard disk to another, four blocks of each at a time, as a datanode does.
 func TestHardDiskIsRebuilt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		const containers, blocks = 2, 4
 		mibs := 8 * (*rebuildSeconds + 2)

@@ -100,6 +100,7 @@ func (d pagedDisk) useIndex() {
 
 // Each operation on a checkpoint of several pages fails once. The power fails at that moment, and at the end.
 func TestEveryIndexOperationFails(t *testing.T) {
+	testenv.Medium(t)
 	first := newPagedDisk(t)
 	must(t, first.dropEvery(6))
 	for _, cause := range []error{syscall.EIO, syscall.EMFILE, syscall.ENOSPC}[:testenv.Cases(3)] {

@@ -9,6 +9,7 @@ import (
 )
 
 func TestRepairedContainerKeepsLessThanAByteForEachBlock(t *testing.T) {
+	testenv.Medium(t)
 	testenv.WithoutRace(t)
 	const blocks = 40_000
 	opt := store.DefaultOptions()

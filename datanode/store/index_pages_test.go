@@ -188,6 +188,7 @@ func TestCompactionDoesNotHideALostRow(t *testing.T) {
 
 // From each disk operation on, the disk fails, and at that moment the power may fail too.
 func TestNoFaultMakesABlockLookAbsent(t *testing.T) {
+	testenv.Medium(t)
 	first := newPagedDisk(t)
 	must(t, first.dropEvery(6))
 	for n := int64(1); ; n++ {

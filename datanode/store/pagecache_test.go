@@ -11,7 +11,7 @@ import (
 // TestLargeWritesLeaveTheCache: the latest 128 MiB of large writes stay in the page cache. Older
 // ones are dropped when they are durable. Small blocks are left to the kernel.
 func TestLargeWritesLeaveTheCache(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.WithoutRace(t)
 	var mu sync.Mutex
 	large, synced := map[int64]int{}, 0 // offsets of the large writes, and how many of them are synced

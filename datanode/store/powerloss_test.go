@@ -30,6 +30,7 @@ var powerStates = flag.Int("power.states", 0, "disks after a power loss that Tes
 // In TestHistories a history continues after a power loss. Here one history has many power
 // losses, each in its own copy. -power.states sets their number; use 100000 for a long run.
 func TestPowerLossStates(t *testing.T) {
+	testenv.Medium(t)
 	began, states, histories := time.Now(), 0, 0
 	wanted := cmp.Or(*powerStates, testenv.Cases(5000))
 	for states < wanted && !t.Failed() {

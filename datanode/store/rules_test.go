@@ -416,6 +416,7 @@ func TestFrozenDisk(t *testing.T) {
 
 // TestConcurrent writes, reads, lists and deletes concurrently. Readers get the right bytes or no block.
 func TestConcurrent(t *testing.T) {
+	testenv.Medium(t)
 	s := openDisk(t, t.TempDir(), store.DefaultOptions())
 	const writers, each = 8, 60
 	var wg sync.WaitGroup

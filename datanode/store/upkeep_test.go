@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -140,6 +141,7 @@ func TestScrubInFileOrder(t *testing.T) {
 // wrong, or if its time is in the future because the clock was wrong. Otherwise the year 9026
 // instead of 2026 would end all verification.
 func TestScrubPositionDamaged(t *testing.T) {
+	testenv.Medium(t)
 	mem := vfstest.NewMem(0)
 	s := scrubbed(t, mem, map[uint64]bool{})
 	keep(t, s, block(1, 1), bytesFor(1, 5000))

@@ -102,6 +102,7 @@ func (p *photos) check(endpoint string) {
 // TestFireOnOneMachine follows docs/guides/backup.md in secure mode: six disks are backed up to a folder and lost, and
 // are restored onto four.
 func TestFireOnOneMachine(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	usb := dir + "/usb"
@@ -203,7 +204,7 @@ func TestFireOnOneMachine(t *testing.T) {
 // TestFireInACluster loses a secure cluster with three oms, and restores it from a bucket with object lock onto
 // another. The bucket is in the real MinIO if that is installed.
 func TestFireInACluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	repository := "http://vault:vault-secret@" + startVault(t) + "/vault/store"
@@ -248,6 +249,7 @@ func TestFireInACluster(t *testing.T) {
 // TestReplicaIsUncheckedAfterARestore restores an object that the original has deleted at its replica. Both
 // have several disks.
 func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir, other := t.TempDir(), harness.StartServer(t, t.TempDir())
 	start := func(name string, args ...string) (*harness.Store, harness.Operator) {
@@ -306,7 +308,7 @@ func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
 
 // TestHiddenAndForgedPoints uses a stolen key of the backup's bucket, which is in the real MinIO if that is installed.
 func TestHiddenAndForgedPoints(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	ctx, dir, address := t.Context(), t.TempDir(), startVault(t)
 	repository := "http://vault:vault-secret@" + address + "/vault/all/store"
@@ -377,6 +379,7 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 
 // A store that lists all it has must not be mistrusted, or one locked object would spoil a backup for years.
 func TestNamesOfFoldersAreHarmlessElsewhere(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir, address := t.TempDir(), strings.TrimPrefix(harness.StartServer(t, t.TempDir()).Endpoint, "http://")
 	repository := "http://vault:vault-secret@" + address + "/vault/all/store"
@@ -429,6 +432,7 @@ func startVault(t *testing.T) (address string) {
 
 // A server that was started after an interrupted restore has refused to run, but has left its admin key.
 func TestInterruptedRestoreCanBeRepeated(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	admin := harness.StartServer(t, dir+"/old").Admin(t, "-D", backupPassword)
@@ -439,6 +443,7 @@ func TestInterruptedRestoreCanBeRepeated(t *testing.T) {
 }
 
 func TestWaitNoticesDeletedFiles(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	store := harness.StartServer(t, dir+"/old")
@@ -463,6 +468,7 @@ func TestWaitNoticesDeletedFiles(t *testing.T) {
 
 // TestRehearsal resumes a restored store although its original still runs.
 func TestRehearsal(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	usb := dir + "/usb"
@@ -481,6 +487,7 @@ func TestRehearsal(t *testing.T) {
 
 // The store is restored from a copy of the backup, and is going to write to the repository that its original still uses.
 func TestResumeLooksAtBothRepositories(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	live, copied := dir+"/live", dir+"/copy"
@@ -499,6 +506,7 @@ func TestResumeLooksAtBothRepositories(t *testing.T) {
 
 // TestOneBucketIsBroughtBack restores a deleted bucket into the running store, in secure mode.
 func TestOneBucketIsBroughtBack(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	store := harness.StartServer(t, dir+"/store", "-D", "ozone.security.enabled=true")
@@ -539,6 +547,7 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 }
 
 func TestStaticKMSWorksAfterARestore(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	admin := harness.StartServer(t, dir+"/old").Admin(t, "-D", backupPassword,
@@ -556,6 +565,7 @@ func TestStaticKMSWorksAfterARestore(t *testing.T) {
 }
 
 func TestRestoreNeedsTheKeysOfItsObjects(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	const id = "needed-key"
@@ -586,6 +596,7 @@ func TestRestoreNeedsTheKeysOfItsObjects(t *testing.T) {
 }
 
 func TestRemovedKeyIsMissedWhileObjectsNeedIt(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	key := func(id string) string { return "ozone.s3g.sse.keys=" + id + ":" + strings.Repeat("A", 43) + "=" }
@@ -622,6 +633,7 @@ func TestRemovedKeyIsMissedWhileObjectsNeedIt(t *testing.T) {
 
 // The wrong key was in use only for a while, so neither the oldest nor the newest object needs it.
 func TestCheckFindsObjectsOfAnotherKeyWithTheSameID(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	for i, letter := range []string{"A", "E", "A"} {
@@ -654,6 +666,7 @@ func TestCheckFindsObjectsOfAnotherKeyWithTheSameID(t *testing.T) {
 }
 
 func TestBucketIsRestoredWithTheRightOfTwoKeysWithTheSameID(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	key := func(letter string) string { return "ozone.s3g.sse.keys=k1:" + strings.Repeat(letter, 43) + "=" }
@@ -686,6 +699,7 @@ func vaultSettings(vault sse.VaultConfig) []string {
 }
 
 func TestRestoredStoreNeedsVaultIfItsObjectsDo(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir, vault := t.TempDir(), ssetest.Vault(t, false, "remote")
 	withVault := vaultSettings(vault)

@@ -22,6 +22,7 @@ import (
 
 // TestUndoWithAWSCLI repairs the two commands that people regret most, in secure mode and with default settings.
 func TestUndoWithAWSCLI(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "aws")
 	dir, files, back := t.TempDir(), t.TempDir(), t.TempDir()
@@ -64,6 +65,7 @@ func TestUndoWithAWSCLI(t *testing.T) {
 
 // TestHistory uses snapshots and forks with real programs. They survive the loss of om, and keep their bytes.
 func TestHistory(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir, backups := t.TempDir(), filepath.Join(t.TempDir(), "backups")
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir,
@@ -135,6 +137,7 @@ func TestHistory(t *testing.T) {
 
 // TestKilledUndoIsCompleted kills the command and the store in the middle of an undo of 100,000 keys.
 func TestKilledUndoIsCompleted(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	keys := 100_000
 	dir, ref := t.TempDir(), &ompb.BucketRef{Bucket: "photos"}
@@ -190,7 +193,7 @@ func TestKilledUndoIsCompleted(t *testing.T) {
 // TestUndoOfResticPrune: restic holds a lock while it deletes, and makes no backup if the undo brings that back.
 func TestUndoOfResticPrune(t *testing.T) {
 	t.Parallel()
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.Need(t, "restic")
 	l, files := harness.StartServer(t, t.TempDir()), t.TempDir()
 	restic := func(args ...string) string {

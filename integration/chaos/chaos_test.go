@@ -18,7 +18,7 @@ var (
 // TestKills kills one, several or all processes at random with kill -9, under load. No acknowledged
 // write may be lost.
 func TestKills(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	cfg := DefaultConfig()
 	cfg.Secure, cfg.Kills, cfg.Kinds = *secure, *kills, []Kind{Kill, KillAll}
@@ -38,6 +38,7 @@ func TestKills(t *testing.T) {
 // The n-th step of a schedule must depend only on the seed and the fleet, so that a run can be
 // repeated. Every kind of fault must occur.
 func TestScheduleIsReplayable(t *testing.T) {
+	testenv.Medium(t)
 	s := &schedule{
 		seed: 7, roles: []role{om, om, om, datanode, datanode, datanode, gateway, gateway}, kinds: Kinds(),
 		failpoints: Failpoints(), pause: time.Second, down: time.Second, frozen: time.Second,
@@ -66,6 +67,7 @@ func TestScheduleIsReplayable(t *testing.T) {
 
 // A body identifies its writer, and no two versions have the same content.
 func TestContent(t *testing.T) {
+	testenv.Medium(t)
 	a, b := writer{1, 2}, writer{1, 3}
 	for v := 1; v < 300; v++ {
 		x := a.content(v)
@@ -89,7 +91,7 @@ func TestContent(t *testing.T) {
 // TestChaos causes faults under load and then checks everything. The short form has no faults that
 // destroy the data of a datanode, because recovery from them takes minutes.
 func TestChaos(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	cfg := DefaultConfig()
 	cfg.Secure, cfg.Duration, cfg.Floor = *secure, *duration, 4
@@ -103,7 +105,7 @@ func TestChaos(t *testing.T) {
 // TestSecureChaos checks that signatures, TLS between all servers and block tokens work during faults,
 // too.
 func TestSecureChaos(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	cfg := DefaultConfig()
 	cfg.Secure, cfg.Datanodes = true, 4
@@ -116,7 +118,7 @@ func TestSecureChaos(t *testing.T) {
 // the end all large blocks must be in sound shards, without old replicas or shards beside them. The long form also destroys
 // data.
 func TestEncodingChaos(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	cfg := DefaultConfig()
 	cfg.Secure, cfg.Scheme, cfg.Duration, cfg.Floor, cfg.Settle = true, "rs-3-2-1024k", *duration, 2, 5*time.Minute
@@ -130,6 +132,7 @@ func TestEncodingChaos(t *testing.T) {
 // TestEmptyVersionsAreOne checks that of versions with the same bytes always the same one is found.
 // Without this, a run of 2,000 kills took one empty object for two.
 func TestEmptyVersionsAreOne(t *testing.T) {
+	testenv.Medium(t)
 	c := &client{w: writer{seed: 1}, long: map[int]int{}}
 	o := &object{may: map[int]bool{absent: true}}
 	for v := 1; len(o.may) < 6; v++ {

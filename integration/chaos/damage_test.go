@@ -55,7 +55,7 @@ const (
 // The test mostly waits, so it uses several clusters at a time.
 // The long form is -chaos.damage=2000 -chaos.damage.clusters=3 -parallel=3.
 func TestDamageIsRepaired(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	seed := testenv.Seed(t)
 	t.Logf("-chaos.damage=%d -chaos.damage.clusters=%d MINI_OZONE_SEED=%d", *damageCases, *damageClusters, seed)
 	programs(t) // builds them, which may take longer than the first rounds

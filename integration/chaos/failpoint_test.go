@@ -14,6 +14,7 @@ import (
 
 // TestAllFailpointsAreListed checks that the table has all failpoints of the source code.
 func TestAllFailpointsAreListed(t *testing.T) {
+	testenv.Medium(t)
 	for _, name := range inSource(t) {
 		if !slices.Contains(Failpoints(), name) {
 			t.Errorf("%s is in the source but not in the table", name)
@@ -48,7 +49,7 @@ func inSource(t *testing.T) []string {
 // lost. Failpoints in snapshots need three oms. The others are faster with one. Those in the upkeep of
 // closed containers need short intervals.
 func TestEveryFailpoint(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	programs(t) // before the parallel tests, so that their times do not include it
 	there := inSource(t)
 	for _, run := range []struct {

@@ -45,7 +45,6 @@ var build = sync.OnceValue(func() error {
 // programs returns the directory with the programs.
 func programs(t *testing.T) string {
 	t.Helper()
-	testenv.Slow(t)
 	if err := build(); err != nil {
 		t.Fatal(err)
 	}

@@ -84,6 +84,7 @@ func (l *stalls) note(write bool, took time.Duration, a s3raw.Response) {
 // TestDatanodeStalls kills and freezes a datanode under load, and measures the longest read and the
 // longest write. No request may fail.
 func TestDatanodeStalls(t *testing.T) {
+	testenv.Long(t)
 	c, s := start(t, harness.Options{Datanodes: 5})
 	body := writer{1, 1}.content(1)
 	for len(body) < 1<<20 {
@@ -176,7 +177,7 @@ func load(t *testing.T, s *s3, body []byte, fault func()) *stalls {
 // TestDatanodeLost loses a datanode with its disk, and measures the time until every block has all its
 // replicas again on the other datanodes.
 func TestDatanodeLost(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	conf := map[string]string{"ozone.scm.block.size": "16MB", "ozone.scm.container.size": "64MB"}
 	if !*strict { // otherwise with the defaults: the time includes that until a datanode counts as dead

@@ -24,6 +24,7 @@ const replacedWithin = time.Minute
 // intervals. Readers must get the right bytes at once. The bad replica must be replaced after such a
 // read, and also after the datanode has verified its data.
 func TestBadReplicaIsReplaced(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c, s := start(t, harness.Options{Dir: dir, Datanodes: 3, Conf: map[string]string{"hdds.heartbeat.interval": "3s"}})
@@ -115,7 +116,7 @@ func flipIn(t *testing.T, dir string, what []byte) {
 // TestSlowReadersEndWhole checks that a reader gets all of an object, however slowly it reads, while
 // the object is deleted or overwritten, and while all datanodes that had it leave.
 func TestSlowReadersEndWhole(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c, s := start(t, harness.Options{Dir: dir, Datanodes: 6, Conf: map[string]string{

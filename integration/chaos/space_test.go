@@ -24,7 +24,7 @@ import (
 // expired uploads, and overwritten and deleted objects. Without manual cleanup, the datanodes' disks
 // must shrink to what om refers to.
 func TestSpaceComesBack(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c, s := start(t, harness.Options{Dir: dir, Datanodes: 3, Gateways: 2, Conf: map[string]string{
@@ -97,6 +97,7 @@ func TestSpaceComesBack(t *testing.T) {
 // TestRefusedPutsTakeNoSpace checks that the data of refused objects is deleted together with the next
 // deletions. Its container stays open, so nothing else can find it.
 func TestRefusedPutsTakeNoSpace(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c, s := start(t, harness.Options{Datanodes: 3, Conf: map[string]string{
 		"ozone.scm.block.size": "2MB", "ozone.om.block.deleting.grace": "0s", "ozone.block.deleting.service.interval": "1s",

@@ -34,7 +34,7 @@ func failOverRounds(t *testing.T) int {
 // TestFailOver kills the leader, then freezes it, and measures how long it takes until a
 // write is acknowledged. The default retries of AWS's SDK must be enough for that write.
 func TestFailOver(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, OMs: 3})
 	s3 := s3raw.New(c.Endpoint)

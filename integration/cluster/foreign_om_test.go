@@ -16,7 +16,7 @@ import (
 // there. It leads a new cluster at an address that all servers know. They must not believe it, and with the
 // right settings it must not bring its metadata into the cluster.
 func TestOMOfAnotherCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir, body := t.TempDir(), []byte("kept")
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, OMs: 3})

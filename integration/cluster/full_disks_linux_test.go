@@ -20,7 +20,7 @@ import (
 
 // Another program takes every byte of every disk, and takes the free space again before each start.
 func TestClusterWorksWithoutAFreeByte(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.NeedPatch(t, table.Patched())
 	t.Parallel()
 	if harness.InOwnMounts(t) {

@@ -16,7 +16,7 @@ import (
 // must never form a cluster of their own: they wait while the first om is down or does not know them,
 // and then join it.
 func TestOneOMBecomesThree(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.Prepare(t, harness.Options{Kind: harness.Separate, OMs: 3})
 	first := c.OMs[0]

@@ -19,6 +19,7 @@ var growthKeys = flag.Int64("growth.keys", 0, "objects in the store of TestGrowt
 // TestGrowthPause measures for how long S3 is away when a server grows into a cluster, with default settings. The time
 // runs from the signal that stops the server until every machine has read an old object and stored a new one.
 func TestGrowthPause(t *testing.T) {
+	testenv.Long(t)
 	if *growthKeys == 0 {
 		t.Skip("a benchmark; needs -growth.keys")
 	}

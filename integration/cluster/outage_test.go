@@ -19,7 +19,7 @@ const outageBound = 25 * time.Second
 // TestOutage kills and freezes om and datanodes. Requests that need them fail with 503 within a limited
 // time. They work again when the servers are back, without a restart of the gateway.
 func TestOutage(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Kind: harness.Separate,
 		Conf: map[string]string{"ozone.scm.stale.node.interval": "3s"}})

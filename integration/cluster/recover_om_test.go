@@ -18,7 +18,7 @@ import (
 // itself. After "ozone admin om recover" and "adopt" it leads and has everything that was acknowledged, and the
 // others join it with empty directories. If a lost om comes back, its old state has no effect.
 func TestTwoOfThreeOMsAreLost(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, OMs: 3})
@@ -74,7 +74,7 @@ func TestTwoOfThreeOMsAreLost(t *testing.T) {
 // TestEveryOMIsLost continues with a backup. One om is restored, and the others join it. The gateway is
 // not restarted, and has allocated blocks that the backup does not know.
 func TestEveryOMIsLost(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir, backups := t.TempDir(), filepath.Join(t.TempDir(), "backups")
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, OMs: 3})

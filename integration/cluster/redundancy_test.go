@@ -16,7 +16,7 @@ import (
 // TestRedundancy loses a datanode permanently and then decommissions another one. Each time, every
 // container must have three replicas again, and every object must be readable.
 func TestRedundancy(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Datanodes: 5, Conf: map[string]string{
 		"ozone.scm.stale.node.interval": "5s", "ozone.scm.dead.node.interval": "10s",

@@ -17,7 +17,7 @@ import (
 // vote with that state. It asks the other oms, joins them again as a new member, and keeps the damaged
 // state. Then it must count: the cluster works with it and without one of the others.
 func TestLostAndDamagedOM(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, OMs: 3})

@@ -14,7 +14,7 @@ import (
 // id. Then every server gets the new list of oms, one after the other. No object may be lost, and the
 // new om must be able to lead.
 func TestOMIsReplaced(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	const nodes = "ozone.om.nodes." + harness.Service
 	c := harness.Prepare(t, harness.Options{Kind: harness.Separate, OMs: 4,

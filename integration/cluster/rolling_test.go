@@ -23,7 +23,7 @@ import (
 // clients put and get. No request may fail. The clients know both gateways. Like a load balancer, they
 // use the other one when a connection is refused or closed, but not after a response.
 func TestRollingRestart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, OMs: 3, Gateways: 2, Datanodes: 4})
 	l := &rollingLoad{t: t, endpoints: c.Endpoints, http: &http.Client{Timeout: s3raw.Timeout}}

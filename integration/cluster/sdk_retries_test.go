@@ -54,7 +54,7 @@ func (b sdkBucket) verify(ctx context.Context, key string, want []byte) error {
 
 // Without x-amz-retry-after, the SDK uses up its attempts at a read before the datanode is back.
 func TestSDKOutlastsARestartOfTheOnlyDatanode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	// Not parallel: the datanode has only three seconds to start.
 	const outage = 1200 * time.Millisecond
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Datanodes: 1})

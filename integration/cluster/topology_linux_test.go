@@ -24,7 +24,7 @@ import (
 var growthStride = flag.Int("growth.stride", 0, "interrupt a growing server at every so many steps; 0: at a random one")
 
 func TestLifeOfAClusterInOneLine(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -93,7 +93,7 @@ func TestLifeOfAClusterInOneLine(t *testing.T) {
 }
 
 func TestDecommissionedMachineLeavesNoWarning(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -115,7 +115,7 @@ func TestDecommissionedMachineLeavesNoWarning(t *testing.T) {
 
 // A machine runs for a while without its disk. Then that disk and a machine that lags behind are a majority.
 func TestReturningDiskElectsNoLaggingMachine(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -150,7 +150,7 @@ func TestReturningDiskElectsNoLaggingMachine(t *testing.T) {
 }
 
 func TestClusterInOneLineRecoversFromOneMachine(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -180,7 +180,7 @@ func TestClusterInOneLineRecoversFromOneMachine(t *testing.T) {
 // TestServerGrowsInPlace cuts the power of a server while it becomes a cluster. Then it must be the old server or a
 // part of the cluster. In the end, the server is destroyed as soon as the status allows that.
 func TestServerGrowsInPlace(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -197,7 +197,7 @@ func TestServerGrowsInPlace(t *testing.T) {
 
 // A server has more disks than its command line names, and the topology for all does not name them either.
 func TestServerGrowsWithItsAddedDisks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return

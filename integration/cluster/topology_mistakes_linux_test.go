@@ -16,7 +16,7 @@ import (
 
 // The topology names the mount points, but the server has its data one level below.
 func TestLineThatMissesTheServerFormsNoStore(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -42,7 +42,7 @@ func TestLineThatMissesTheServerFormsNoStore(t *testing.T) {
 }
 
 func TestReplacementWithOtherFolders(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -77,7 +77,7 @@ func TestReplacementWithOtherFolders(t *testing.T) {
 
 // A member may start with another root password, because the machines get a new one in turn.
 func TestStatusWarnsOfDifferentRootPasswords(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -112,7 +112,7 @@ func (m *serverMachine) problems() (all []*ompb.Problem, _ error) {
 }
 
 func TestGrowingServerNamesItsMissingDisk(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -145,7 +145,7 @@ func (m *serverMachine) addNamesake() (namesake *serverMachine, line string) {
 }
 
 func TestReplacedMachineBootsOnceMore(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return

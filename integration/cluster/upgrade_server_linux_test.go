@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // TestServerUpgradesWithItsBackup upgrades each layout of "ozone server" under load. The store is then destroyed, and
 // restored from the backup that the earlier release has begun.
 func TestServerUpgradesWithItsBackup(t *testing.T) {
+	testenv.Long(t)
 	if *upgradeFrom == "" {
 		t.Skip("no -upgrade.from")
 	}

@@ -32,7 +32,7 @@ import (
 
 // TestConsole uses the web console in a browser as people use it, in open and in secure mode.
 func TestConsole(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Medium(t)
 	ctx := startBrowser(t)
 	t.Run("open", func(t *testing.T) { consoleOpen(t, ctx) })
 	t.Run("history", func(t *testing.T) { consoleHistory(t, ctx) })

@@ -30,7 +30,7 @@ func (b *tab) comeBack(text string) {
 }
 
 func TestFirstPage(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := ozonetest.Start(t)
 	s3 := s3raw.New(c.Endpoint())
 	b := newTab(t, startBrowser(t))
@@ -75,7 +75,7 @@ func TestFirstPage(t *testing.T) {
 }
 
 func TestAdviceOnFirstPage(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := ozonetest.Start(t, ozonetest.Set("mini.s3g.console.command.prefix", "docker-compose exec om"))
 	b := newTab(t, startBrowser(t))
 	b.open(c.Endpoint())

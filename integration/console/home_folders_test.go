@@ -36,7 +36,7 @@ func startHomes(t *testing.T) (signOnStore, *conformance.Provider) {
 }
 
 func TestHomeFolderInTheConsole(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	b := newTab(t, startBrowser(t))
 	s, _ := startHomes(t)
 	b.open(s.endpoint + "/_console/?page=buckets")
@@ -51,7 +51,7 @@ func TestHomeFolderInTheConsole(t *testing.T) {
 }
 
 func TestHomeFolderForPrograms(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "aws")
 	s, company := startHomes(t)

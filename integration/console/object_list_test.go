@@ -23,7 +23,7 @@ const hostileText = `<img src=x onerror="document.title='owned'">&amp;<Key>`
 
 // TestInsideBucket searches, refreshes and previews the objects of a bucket.
 func TestInsideBucket(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	ctx := startBrowser(t)
 	s3 := s3raw.New(ozonetest.Start(t).Endpoint())
 	s3.MustPut(t, "/shop", nil)

@@ -7,12 +7,14 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // TestServerPages opens the pages of om, a datanode and a gateway, and the page of om again after
 // a datanode has stopped.
 func TestServerPages(t *testing.T) {
+	testenv.Long(t)
 	b := newTab(t, startBrowser(t))
 	c := harness.Start(t, harness.Options{Kind: harness.Separate,
 		Conf: map[string]string{"ozone.scm.stale.node.interval": "2s"}})

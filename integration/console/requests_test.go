@@ -52,7 +52,7 @@ func consoleEarlierFailures(t *testing.T, ctx context.Context) {
 }
 
 func TestLiveRequests(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := ozonetest.Start(t)
 	s3 := s3raw.New(c.Endpoint())
 	b := newTab(t, startBrowser(t))
@@ -116,7 +116,7 @@ func TestLiveRequests(t *testing.T) {
 }
 
 func TestReasonsOfRefusedRequests(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", "admin"),
 		ozonetest.Set("mini.s3g.root.secret.key", "admin-secret"))
 	alice := c.Secret(t, "alice")
@@ -181,7 +181,7 @@ func TestReasonsOfRefusedRequests(t *testing.T) {
 }
 
 func TestTraceReportsMissedRequests(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s3 := s3raw.New(ozonetest.Start(t).Endpoint())
 	now := time.Now().UTC()
 	credential := "any/" + now.Format("20060102") + "//s3/aws4_request"

@@ -31,6 +31,7 @@ func startSearchMeasurement(t *testing.T) (*tab, *s3raw.Client) {
 
 // TestSearchSpeed measures how long the console takes for 100,000 names of a real store. The goal is 5 s.
 func TestSearchSpeed(t *testing.T) {
+	testenv.Long(t)
 	b, s3 := startSearchMeasurement(t)
 	const writers = 64
 	var wg sync.WaitGroup
@@ -55,6 +56,7 @@ func TestSearchSpeed(t *testing.T) {
 
 // TestSearchMemory compares what the tab holds after 100,000 and after a million names, while it is still reading.
 func TestSearchMemory(t *testing.T) {
+	testenv.Long(t)
 	b, s3 := startSearchMeasurement(t)
 	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 	heapAfter := func(query string, names int, written string) float64 {

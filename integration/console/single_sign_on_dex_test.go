@@ -29,6 +29,7 @@ staticClients: [{id: store, name: Store, secret: %[2]s, redirectURIs: ["%[3]s/oa
 
 // TestSingleSignOnWithDex gives the same variables to "ozone server" and to the real MinIO.
 func TestSingleSignOnWithDex(t *testing.T) {
+	testenv.Long(t)
 	if _, err := exec.LookPath("dex"); err != nil {
 		t.Skip("dex is not in the PATH")
 	}

@@ -138,6 +138,7 @@ func startSignOn(t *testing.T, setting, value string) (signOnStore, *conformance
 }
 
 func TestSingleSignOnPolicies(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s, company, _ := startSignOn(t, "claim.name", "groups")
 	author := company.Token("k1", map[string]any{"email": "kilgore@kilgore.trout", "groups": []string{"chess", "authors"}})
@@ -163,6 +164,7 @@ func TestSingleSignOnPolicies(t *testing.T) {
 
 // A provider can give an address to another person, but never the subject.
 func TestSingleSignOnHidesThePastOfAnAddress(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s, company, _ := startSignOn(t, "claim.name", "groups")
 	policy := filepath.Join(t.TempDir(), "homes.json")
@@ -186,6 +188,7 @@ func TestSingleSignOnHidesThePastOfAnAddress(t *testing.T) {
 
 // A built-in policy that was narrowed on MinIO must not get its full rights back through an import.
 func TestSingleSignOnUsesTheImportedBuiltInPolicy(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	for setting, value := range map[string]string{"claim.name": "groups", "role.policy": "readwrite"} {
 		s, company, _ := startSignOn(t, setting, value)
@@ -217,6 +220,7 @@ func (s signOnStore) importPolicies(documents map[string]string) {
 }
 
 func TestSingleSignOnLosesNoDeny(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s, company, _ := startSignOn(t, "claim.name", "groups")
 	deny := onHomes("Deny", "*")
@@ -241,6 +245,7 @@ func TestSingleSignOnLosesNoDeny(t *testing.T) {
 }
 
 func TestSingleSignOnTakesNoPolicyFromAnUnverifiedClaim(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s, company, _ := startSignOn(t, "claim.name", "email")
 	s.expect(signOnRoot, "admin policy create s ann@example.com FILE", true)
@@ -254,6 +259,7 @@ func TestSingleSignOnTakesNoPolicyFromAnUnverifiedClaim(t *testing.T) {
 
 // A user who got the built-in policy before an import must lose it when its name is detached.
 func TestDetachBuiltInPolicyAfterImport(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s, _, _ := startSignOn(t, "claim.name", "groups")
 	s.expect(signOnRoot, "admin user add s ann password", true)
@@ -267,6 +273,7 @@ func TestDetachBuiltInPolicyAfterImport(t *testing.T) {
 }
 
 func TestSingleSignOnRolePolicy(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s, company, _ := startSignOn(t, "role.policy", "readwrite")
 	keys := s.signOn(company.Token("k1", map[string]any{"policy": "consoleAdmin"}), "&RoleArn=arn:minio:iam:::role/x").keys()
@@ -275,6 +282,7 @@ func TestSingleSignOnRolePolicy(t *testing.T) {
 }
 
 func TestSingleSignOnRefusesTokens(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s, company, _ := startSignOn(t, "claim.name", "groups")
 	for _, c := range []struct {
@@ -304,6 +312,7 @@ func TestSingleSignOnRefusesTokens(t *testing.T) {
 
 // A session could otherwise outlive the person's account at the provider.
 func TestSingleSignOnBeginsNoOtherSession(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s, company, directory := startSignOn(t, "claim.name", "groups")
 	role := &iam.Identity{Kind: iam.Role, Name: "open", Path: "/", ID: "AROAOPEN", MaxSession: 3600,
@@ -328,6 +337,7 @@ func TestSingleSignOnBeginsNoOtherSession(t *testing.T) {
 }
 
 func TestSingleSignOnRedeemsOnlyOwnCodes(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s, company, _ := startSignOn(t, "scopes", "email,teams")
 	_, listed, _ := s3raw.New(s.endpoint).Get("/?ozone-signin")
@@ -358,7 +368,7 @@ func TestSingleSignOnRedeemsOnlyOwnCodes(t *testing.T) {
 }
 
 func TestSingleSignOnInTheConsole(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	b := newTab(t, startBrowser(t))
 	s, company, _ := startSignOn(t, "display.name", "Company")
 	company.Allow(s.endpoint + iam.CallbackPath)

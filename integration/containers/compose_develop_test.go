@@ -21,7 +21,7 @@ const developPage = "docs/guides/develop.md"
 
 // TestComposeDevelop follows developPage with a cluster, whose ports come from .env.
 func TestComposeDevelop(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Medium(t)
 	t.Parallel()
 	testenv.Need(t, "docker", "docker-compose")
 	c := prepareCompose(t, "ozones3", bytes.Clone)

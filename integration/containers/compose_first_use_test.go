@@ -16,7 +16,7 @@ import (
 
 // TestComposeFirstUse follows compose/README.md with one cluster and its data.
 func TestComposeFirstUse(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Medium(t)
 	t.Parallel()
 	testenv.Need(t, "docker", "docker-compose")
 	c := startCompose(t, "ozones3")

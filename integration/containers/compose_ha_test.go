@@ -108,7 +108,7 @@ func (c *compose) gateway(service string) *s3raw.Client {
 // TestComposeHA starts compose/ozones3-ha and kills the container of the leader, which then comes back.
 // Both gateways serve PUTs and GETs the whole time.
 func TestComposeHA(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Medium(t)
 	t.Parallel()
 	testenv.Need(t, "docker", "docker-compose")
 	c := startCompose(t, "ozones3-ha")

@@ -43,7 +43,7 @@ registry() { bash -c 'source "$0/common.sh"; source "$0/registry.sh"; $1' %[2]q 
 // restic and a container registry write to a real MinIO, as one of its users. Then only the name of the image
 // changes, and both verify their data.
 func TestComposeSwapsMinIO(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, program := range []string{"minio", "mc", "docker-registry", "restic"} {
 		if _, err := exec.LookPath(program); err != nil {

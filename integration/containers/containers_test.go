@@ -133,6 +133,7 @@ var makeImage = sync.OnceValue(func() error {
 // TestContainers runs the real clients against a cluster of containers. Then one datanode is stopped,
 // and finally every container is restarted.
 func TestContainers(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	testenv.Need(t, "docker")
 	c := startContainers(t, nil)

@@ -69,6 +69,7 @@ func awaitHealthy(t *testing.T, id string) {
 // TestImage checks that the image can replace minio/minio and minio/mc, with the programs that their
 // users call.
 func TestImage(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "docker", "docker-compose", "aws", "openssl")
 	image := buildImage(t)

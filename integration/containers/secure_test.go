@@ -26,7 +26,7 @@ func secureTarget(url string, secret func(user string) string) conformance.Targe
 // TestSecureContainers runs the S3 cases against a cluster of containers that authenticate each other
 // with the admin key in a shared volume.
 func TestSecureContainers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "docker")
 	keys := "mini-ozone-test-keys-" + strings.ToLower(rand.Text())

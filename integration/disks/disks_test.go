@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
@@ -17,6 +18,7 @@ import (
 // without one that has om's metadata, and fill a new disk in its place. It must not start as an empty store if too
 // many are missing.
 func TestSeveralDisks(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	disk := func(i int) string { return fmt.Sprintf("%s/disk%d", dir, i) }
@@ -117,6 +119,7 @@ func waitWhole(t *testing.T, om string) {
 // A datanode starts before its disk is mounted, and the disk appears over its folder. What the datanode would write
 // from then on would damage the data there.
 func TestDiskMountedOverADatanode(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, Datanodes: 1})

@@ -89,7 +89,7 @@ func awaitSpace(o harness.Operator, dir string, factor float64, of s3raw.Objects
 // Then it loses two disks, one with the newest metadata perhaps, and after they were replaced the other two.
 // It goes on only when the operator says that they are lost, with the command that it names.
 func TestAnyTwoOfFourDisks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir, stored := t.TempDir(), s3raw.Objects{}
 	disk := func(i int) string { return fmt.Sprintf("%s/disk%d", dir, i+1) }
@@ -163,6 +163,7 @@ func refusedWithHalfOfTheDisks(t *testing.T, dirs string) string {
 // TestStripesAtOnce: with default settings, large objects take 1.5 times their size as soon as they are acknowledged,
 // and any two disks may be lost at that moment.
 func TestStripesAtOnce(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir, stored := t.TempDir(), s3raw.Objects{}
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, Datanodes: 6,
@@ -206,7 +207,7 @@ type encodedCluster struct {
 // TestErasureCoding takes the data of one bucket through everything that an operator does, and that can happen to
 // them. Each step needs the earlier ones.
 func TestErasureCoding(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := &encodedCluster{dir: t.TempDir(), stored: s3raw.Objects{}}
 	conf := quickEncoding()

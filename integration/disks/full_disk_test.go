@@ -20,6 +20,7 @@ import (
 // succeed again when there is space. Deletions work once the bucket has no undo window. Then the disk is filled to its
 // last byte and om is killed. After a start with free space, everything acknowledged must be there.
 func TestFullDisk(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	disk := filepath.Join(dir, "om")
@@ -111,6 +112,7 @@ func fillDisk(t *testing.T, file string, leave int64) {
 // TestFullDatanode fills the disk of the only datanode. PUTs must fail with 507 and never with 503,
 // because SDKs retry a 503. Soon after there is free space, PUTs must succeed.
 func TestFullDatanode(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	disk := filepath.Join(dir, "datanode0")
@@ -152,6 +154,7 @@ func TestFullDatanode(t *testing.T) {
 
 // Another program takes every byte, and takes the free space again before each start.
 func TestStoreWorksWithoutAFreeByte(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedPatch(t, table.Patched())
 	for name, folders := range map[string]string{"one folder": "store", "several disks": "disk{1...4}", "separate": ""} {
 		t.Run(name, func(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 // on while it does. Then the power fails several times, each time with the loss of two disks. The objects are empty,
 // because this test is about the metadata.
 func TestDisksHangAndLosePower(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return

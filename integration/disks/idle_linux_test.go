@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
@@ -19,6 +20,7 @@ var idleFor = flag.Duration("idle.for", 0, "how long TestIdleDisks measures; wit
 
 // TestIdleDisks measures what a store on four disks costs while nobody uses it. It fails if a disk is accessed.
 func TestIdleDisks(t *testing.T) {
+	testenv.Long(t)
 	if *idleFor == 0 {
 		t.Skip("a benchmark; needs -idle.for")
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
@@ -20,6 +21,7 @@ var pauseKeys = flag.Int64("pause.keys", 0, "objects in the store of TestPauses,
 // TestPauses measures how long a client waits at most when one of four disks hangs or dies, with default settings. It
 // is a benchmark: it fails only if the store does not go on.
 func TestPauses(t *testing.T) {
+	testenv.Long(t)
 	if *pauseKeys == 0 {
 		t.Skip("a benchmark; needs -pause.keys")
 	}

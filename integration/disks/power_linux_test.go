@@ -43,7 +43,7 @@ const (
 // appends. -power.cuts=200 is the long form. MINI_OZONE_SEED repeats a run, except for the scheduling of
 // processes.
 func TestPowerLoss(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return

@@ -29,7 +29,7 @@ func turnReadOnly(t *testing.T, dir string) {
 // TestReadOnlyDisksAreRead: three of six disks turn read-only, one more than the objects could do without. All objects
 // can be read. The disks are replaced, and their data are saved before they are given up.
 func TestReadOnlyDisksAreRead(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -70,7 +70,7 @@ func TestReadOnlyDisksAreRead(t *testing.T) {
 
 // TestRemovedReadOnlyDisksAreDrained: the other disks have too few shards, and no disk can take a further shard.
 func TestRemovedReadOnlyDisksAreDrained(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
@@ -106,6 +106,7 @@ func TestRemovedReadOnlyDisksAreDrained(t *testing.T) {
 // TestDisksAreReadOnlyAtTheStart: the server crashes, and starts with two of six disks read-only. A third disk has lost
 // its data, so the objects cannot be read without those two.
 func TestDisksAreReadOnlyAtTheStart(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return

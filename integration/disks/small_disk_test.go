@@ -11,6 +11,7 @@ import (
 
 // The third disk of a mirror gets a copy of each object, so a small one limits the whole store.
 func TestAddingASmallThirdDiskWarns(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	for name, size := range map[string]string{"disk1": "2g", "disk2": "2g", "small": "300m"} {

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // A flood repeats one request. These requests differ, so that what they leave in caches adds up.
 func TestPoliciesOfManyBuckets(t *testing.T) {
+	testenv.Long(t)
 	s := startStore(t, "", nil)
 	memory := &gauge{}
 	defer ticks.Go(t.Context(), func(ctx context.Context) { memory.watch(ctx, s.Server, func() {}) })()

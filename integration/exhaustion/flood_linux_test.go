@@ -42,6 +42,7 @@ func attacks() map[string]attack {
 }
 
 func TestEveryOperationHasAnAttack(t *testing.T) {
+	testenv.Medium(t)
 	all := attacks()
 	for _, name := range s3g.Operations() {
 		if all[name] == nil {
@@ -59,7 +60,7 @@ func TestEveryOperationHasAnAttack(t *testing.T) {
 // Each API gets a store of its own, because all attacks together would exceed the administrator's daily limit for
 // changes of settings.
 func TestFlood(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	all := attacks()
 	namesByAPI := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -82,6 +83,7 @@ func TestFlood(t *testing.T) {
 }
 
 func TestFloodOfDiskRemovals(t *testing.T) {
+	testenv.Long(t)
 	disk := t.TempDir() + "/disk"
 	s := startStore(t, disk+"{1...6}", nil)
 	s.many(8, func(i int) call { return put("/other"+longKey(i), fill(largeSize)) })

@@ -13,11 +13,13 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
 )
 
 // TestHeads fills all connections with what is held for a stranger, before any charge to the budget.
 func TestHeads(t *testing.T) {
+	testenv.Long(t)
 	const request = "GET /healthz HTTP/1.1\r\nHost: x\r\n"
 	pipelined := request + "\r\n" + request + shortHeaders(1350) + "Long: " + fill(32_000)
 	longest := request + shortHeaders(390) + "Long: " + fill(33_000)

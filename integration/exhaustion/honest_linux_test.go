@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
@@ -92,6 +93,7 @@ func (s *server) serveHonestCalls(calls []call) {
 
 // All clients have one address here, as behind a proxy.
 func TestTransfersOutliveStrangers(t *testing.T) {
+	testenv.Long(t)
 	const connections = 40
 	s := startStore(t, "", map[string]string{"mini.s3g.connections.max": fmt.Sprint(connections)}).forTest(t)
 	path := s.publicBucket() + "/k"

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
@@ -198,6 +199,7 @@ func specialIAMAttacks() map[string]attack {
 
 // Strangers fill their line with listings that they do not read.
 func TestIAMDoesNotWaitBehindStrangers(t *testing.T) {
+	testenv.Long(t)
 	s := startStore(t, "", nil)
 	s.name = "public"
 	s.prepare("CreateUser")
@@ -215,6 +217,7 @@ func TestIAMDoesNotWaitBehindStrangers(t *testing.T) {
 
 // Strangers occupy all their connections with requests whose bodies never arrive.
 func TestIAMIsServedWhileStrangersHoldTheirConnections(t *testing.T) {
+	testenv.Long(t)
 	s := startStore(t, "", nil)
 	s.name = "thief"
 	s.prepare("CreateUser")

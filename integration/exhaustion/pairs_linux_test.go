@@ -67,7 +67,7 @@ func TestPairs(t *testing.T) { startStore(t, "", nil).floodWithPairs() }
 
 // The kernel also counts the buffers of sockets, and the program's code.
 func TestPairsInCgroup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	group, err := meter.LimitMemory(memoryLimit)
 	t.Cleanup(group.Remove)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 var (
@@ -40,6 +41,7 @@ func TestMain(m *testing.M) {
 // TestEveryFault runs the workload of each layout without a fault, to see which calls it makes, and then once for each
 // fault. `make search` runs it.
 func TestEveryFault(t *testing.T) {
+	testenv.Long(t)
 	if *matrixFor == 0 {
 		t.Skip("only with -faults.for")
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // kind is a kind of call, or damage, on a kind of file, with its faults in all steps.
@@ -116,6 +118,7 @@ func (p *plan) String() string {
 }
 
 func TestEveryKindComesFirst(t *testing.T) {
+	testenv.Medium(t)
 	var all []fault
 	for _, file := range []string{"done", "missed", "other"} {
 		for n := range 3 {

@@ -27,7 +27,7 @@ func sample() map[string]string {
 
 // TestSomeFaults is a fixed sample of TestEveryFault. With -faults.named, it repeats trials of TestEveryFault.
 func TestSomeFaults(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, name := range strings.Fields(*named) {
 		tryNamed(t, name, nil)
 	}

@@ -35,6 +35,7 @@ var writeIn = flag.String("faults.write-in", "", "internal: TestSuccessIsDurable
 // TestSuccessIsDurable watches the system calls of each part that writes files. Whenever the part reports a success,
 // it must have synced all that it has written, in the right order. That must also hold if a sync fails.
 func TestSuccessIsDurable(t *testing.T) {
+	testenv.Medium(t)
 	for name, write := range map[string]func(writer){
 		"key": writer.key, "datanode": writer.datanodeFile, "journal": writer.journal, "om": writer.om,
 		"tables": writer.tables, "backup": writer.backup, "om-backup": writer.omBackup,

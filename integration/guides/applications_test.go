@@ -24,7 +24,7 @@ type application struct {
 // program verify its data. The scripts of restic, pgBackRest and Litestream also empty their bucket, and undo that.
 func TestApplications(t *testing.T) {
 	t.Parallel()
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.NeedRoot(t) // PostgreSQL runs as its own user
 	for _, app := range []application{
 		{name: "pgbackrest", heading: "pgBackRest", needs: []string{"pgbackrest", "postgres"}},

@@ -13,7 +13,7 @@ import (
 
 // Commands of AWS work, or their errors say what to do instead.
 func TestFamiliarCommands(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "aws")
 	store := compattest.Server(t)

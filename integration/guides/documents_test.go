@@ -23,6 +23,7 @@ aws() { command aws --endpoint-url $AWS_ENDPOINT_URL "$@"; }
 // TestDocuments runs the sh code blocks of these pages, like a reader who copies them one after the
 // other. TestReadme does so for the README.
 func TestDocuments(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	testenv.Need(t, "aws", "rclone")
 	bin := harness.Programs(t)

@@ -44,6 +44,7 @@ var everydayEffects = map[string]string{
 }
 
 func TestEverydayTasks(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	testenv.Need(t, "curl", "openssl")
 	event := filepath.Join(t.TempDir(), "event")

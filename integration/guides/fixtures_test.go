@@ -28,6 +28,7 @@ assert.equal(response.status, 403);
 
 // TestFixtures runs the fixtures in docs/guides/develop.md, as a developer who is signed in to AWS.
 func TestFixtures(t *testing.T) {
+	testenv.Medium(t)
 	testenv.Need(t, "boto3", "pytest-3", "node")
 	const page = "../../docs/guides/develop.md"
 	dir := t.TempDir()

@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/miniovolume"
 )
 
 // TestMoveOneBucketAtATime follows the guide for a disk that has no room for a second copy of MinIO's objects.
 func TestMoveOneBucketAtATime(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := miniovolume.Unpack(t, miniovolume.Newer)
 	steps := strings.SplitN(codeBlocks(t, "../../docs/guides/minio.md", "bash"), "\n", 3)

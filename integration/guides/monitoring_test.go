@@ -7,7 +7,7 @@ import (
 )
 
 func TestPrometheusScrapesAsTheGuideSays(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "openssl", "prometheus")
 	r := newTutorialReader(t)

@@ -25,7 +25,7 @@ var mountFeatures = map[string]struct{ change, check string }{
 
 // TestMountGuide mounts a bucket with each line of the guide whose program is in PATH.
 func TestMountGuide(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Medium(t)
 	t.Parallel()
 	testenv.Need(t, "fusermount3")
 	page, err := os.ReadFile(mountGuide)

@@ -11,7 +11,6 @@ import (
 
 // twoSites starts a server with the alias "store". The alias "site2" is another store, at the address $SITE2.
 func twoSites(t *testing.T) *tutorialReader {
-	testenv.Slow(t)
 	t.Parallel()
 	data := t.TempDir()
 	other := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(data),
@@ -65,6 +64,7 @@ func (r *tutorialReader) save(file, page, language string) {
 }
 
 func TestPolicyForTheBackup(t *testing.T) {
+	testenv.Long(t)
 	r := twoSites(t)
 	r.save("backup.json", "guides/backup.md", "json")
 	r.followText(section(t, "guides/backup.md", "Permissions for the backup bucket"))
@@ -81,6 +81,7 @@ func TestPolicyForTheBackup(t *testing.T) {
 
 // The key is also changed, as secrets.md says.
 func TestPolicyForReplication(t *testing.T) {
+	testenv.Long(t)
 	r := twoSites(t)
 	r.save("replication.json", "guides/replication.md", "json")
 	r.followText(section(t, "guides/replication.md", "Permissions at the target"))
@@ -109,6 +110,7 @@ func TestPolicyForReplication(t *testing.T) {
 }
 
 func TestCopyNewerObjectsBack(t *testing.T) {
+	testenv.Long(t)
 	r := twoSites(t)
 	r.do(`ozone mc mb --with-lock site2/photos store/photos
 		export OZONE_BACKUP_PASSWORD=a-long-backup-password

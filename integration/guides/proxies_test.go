@@ -27,6 +27,7 @@ import (
 // TestProxies runs the proxies with the configurations in docs/guides/proxies.md, over HTTP and HTTPS. Signed requests with
 // unusual keys, and bodies in chunks, have to pass unchanged.
 func TestProxies(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.proxies.trusted", "127.0.0.1"))
 	secret := store.Secret(t, "alice")

@@ -22,6 +22,7 @@ import (
 
 // TestReadme follows the README and the first tutorial after "make run", and the README again after "make up".
 func TestReadme(t *testing.T) {
+	testenv.Medium(t)
 	n := newNewcomer(t)
 	stop := n.makeRun()
 	n.follow("README.md")
@@ -45,6 +46,7 @@ func TestReadme(t *testing.T) {
 
 // TestReadmeWithOnlyDocker lets Compose compile the programs. Only the image with Go is not that of a reader.
 func TestReadmeWithOnlyDocker(t *testing.T) {
+	testenv.Long(t)
 	const start = "cd compose/ozones3 && docker-compose up -d"
 	const prefix = "docker-compose exec om ozone"
 	t.Cleanup(func() { // the stage that has compiled
@@ -75,7 +77,6 @@ type newcomer struct {
 }
 
 func newNewcomer(t *testing.T) *newcomer {
-	testenv.Slow(t)
 	t.Parallel()
 	testenv.Need(t, "docker", "docker-compose", "aws")
 	harness.ChangesInterfaces(t)

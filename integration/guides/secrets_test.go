@@ -12,7 +12,7 @@ import (
 // TestEverySecretCanBeChanged changes all secrets of the production server. The old ones must then be useless, and
 // the server and its backup must still have the user and the encrypted object.
 func TestEverySecretCanBeChanged(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "openssl")
 	repository := strings.Replace(ozonetest.Start(t).Endpoint(), "//", "//key:secret@", 1)
@@ -44,6 +44,7 @@ func TestEverySecretCanBeChanged(t *testing.T) {
 const vaultChapter = "Keep keys in Vault"
 
 func TestVaultGuide(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	if _, err := exec.LookPath("bao"); err != nil {
 		t.Skip("OpenBao (bao) is not in PATH")

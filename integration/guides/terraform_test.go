@@ -5,12 +5,14 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 // TestTerraformRecipe sends the requests with which the AWS provider 6.46 was seen to create a bucket and read its tags.
 func TestTerraformRecipe(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	recipe := application{heading: "Terraform"}.example(t)
 	// The provider learns the account from either check. It then reads the tags from the host ACCOUNT.HOST, which has no

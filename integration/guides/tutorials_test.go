@@ -20,7 +20,7 @@ import (
 
 // TestProductionTutorial sets up a server, which then suffers an attack, gets a new disk, and is restored elsewhere.
 func TestProductionTutorial(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "openssl")
 	repository := strings.Replace(ozonetest.Start(t).Endpoint(), "//", "//key:secret@", 1)
@@ -46,6 +46,7 @@ func TestProductionTutorial(t *testing.T) {
 }
 
 func TestBackupAndUndoGuides(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	r := newTutorialReader(t)
 	r.do(`in_background ozone ozone server ~/data --address 127.0.0.1:9000
@@ -67,7 +68,7 @@ func TestBackupAndUndoGuides(t *testing.T) {
 
 // TestClusterTutorial gives each machine its own loopback address and home folder.
 func TestClusterTutorial(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "openssl")
 	r := newTutorialReader(t)
@@ -85,6 +86,7 @@ func TestClusterTutorial(t *testing.T) {
 
 // TestSeparateServersTutorial gives each of the three machines its own ports, because they share an IP address.
 func TestSeparateServersTutorial(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "openssl")
 	r := newTutorialReader(t)

@@ -17,7 +17,7 @@ import (
 // TestNetwork cuts links in both directions, in one direction, partly and with resets, and checks which
 // nodes still reach each other.
 func TestNetwork(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	n := NetworkFor(t)
 	names := []string{"a", "b", "c"}
@@ -78,7 +78,7 @@ func TestNetwork(t *testing.T) {
 
 // TestOneWay checks that a node that receives nothing can still send.
 func TestOneWay(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	n := NetworkFor(t)
 	addr, err := n.Node("b")
@@ -120,7 +120,7 @@ func TestOneWay(t *testing.T) {
 
 // TestStaleNetworksGo checks that a new network removes those of dead processes.
 func TestStaleNetworksGo(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	NetworkFor(t)
 	dead := 1<<22 + 1 // above the kernel's largest process id
 	if err := syscall.Kill(dead, 0); err != syscall.ESRCH {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // Hand-made histories: a line is a client, time runs to the right.
@@ -45,6 +47,7 @@ func abort(upload int, outcome Outcome, call, ret int64) Op {
 // TestCheckerTellsRightFromWrong checks that the checker accepts what S3 allows and rejects what must
 // never happen.
 func TestCheckerTellsRightFromWrong(t *testing.T) {
+	testenv.Medium(t)
 	for _, c := range []struct {
 		name string
 		ok   bool
@@ -112,6 +115,7 @@ func TestCheckerTellsRightFromWrong(t *testing.T) {
 // TestContestedBuckets checks that an acknowledged PUT must be in an existing bucket, and that a
 // deleted bucket must have been empty.
 func TestContestedBuckets(t *testing.T) {
+	testenv.Medium(t)
 	in := func(kind Kind, key, value string, outcome Outcome, call, ret int64) Op {
 		return Op{Kind: kind, Bucket: "contested", Key: key, Value: value, Outcome: outcome, Call: call, Return: ret}
 	}
@@ -142,6 +146,7 @@ func TestContestedBuckets(t *testing.T) {
 
 // TestExplain checks that an explanation ends with the request that is impossible.
 func TestExplain(t *testing.T) {
+	testenv.Medium(t)
 	ops := []Op{put("a", 1, 2), put("b", 3, 4), get("a", 5, 6), put("c", 7, 8), get("c", 9, 10)}
 	got := Violation{Key: "k", Ops: ops}.Explain(100)
 	last := got[len(got)-1]
@@ -158,6 +163,7 @@ func TestExplain(t *testing.T) {
 
 // TestUnknownCopies checks that a copy without a response explains only content that its source had.
 func TestUnknownCopies(t *testing.T) {
+	testenv.Medium(t)
 	for _, c := range []struct {
 		read string
 		ok   bool
@@ -180,6 +186,7 @@ func TestUnknownCopies(t *testing.T) {
 // TestUnknownCopyRepeatsContent: a copy without a response brings back content that the key has had before. That is
 // possible only if the source still had it.
 func TestUnknownCopyRepeatsContent(t *testing.T) {
+	testenv.Medium(t)
 	for replacedAt, ok := range map[int64]bool{3: false, 30: true} {
 		h := NewHistory()
 		for _, o := range []Op{put("a", 1, 2), put("b", replacedAt, replacedAt+1)} {
@@ -199,6 +206,7 @@ func TestUnknownCopyRepeatsContent(t *testing.T) {
 // TestListings checks that a listing has every key that always exists, once and in order, and no key
 // that never exists. Keys that change meanwhile may be missing.
 func TestListings(t *testing.T) {
+	testenv.Medium(t)
 	at := func(key string, o Op) Op { o.Key = key; return o }
 	ops := []Op{
 		at("stable", put("a", 1, 2)), at("stable", put("b", 11, 12)),
@@ -242,6 +250,7 @@ func TestListings(t *testing.T) {
 
 // TestWrittenHistory checks that a history gives the same result after it was written and read.
 func TestWrittenHistory(t *testing.T) {
+	testenv.Medium(t)
 	h := NewHistory()
 	h.Add(put("a", 1, 2))
 	h.Add(swap("a", "b", Unknown, 3, 0))
@@ -275,6 +284,7 @@ func TestWrittenHistory(t *testing.T) {
 
 // TestTooLongIsAFailure checks that a check that takes too long counts as a violation.
 func TestTooLongIsAFailure(t *testing.T) {
+	testenv.Medium(t)
 	var ops []Op
 	for i := range int64(40) { // 2^40 orders of unobserved writes, and a read that none explains
 		ops = append(ops, lost(string(rune('A'+i)), i))
@@ -286,6 +296,7 @@ func TestTooLongIsAFailure(t *testing.T) {
 }
 
 func TestOnlyACopyMayChangeTheETagOfTheSameContent(t *testing.T) {
+	testenv.Medium(t)
 	source := etagOfParts([]byte("content"))
 	for name, c := range map[string]struct {
 		etag       string

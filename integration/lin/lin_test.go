@@ -61,7 +61,7 @@ func testMain(m *testing.M) int {
 // TestLinearizable runs each scenario. A single order of all requests must explain every response that
 // the clients got, and after each fault the cluster must work again.
 func TestLinearizable(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	first := testenv.Seed(t)
 	scenarios := Scenarios()
 	n := *runs
@@ -126,6 +126,7 @@ func linearizable(t *testing.T, s Scenario, seed uint64) {
 
 // TestCheckAgain checks the history of a failed run again: -lin.history=FILE.
 func TestCheckAgain(t *testing.T) {
+	testenv.Long(t)
 	if *history == "" {
 		t.Skip("no -lin.history")
 	}

@@ -33,7 +33,7 @@ const memoryOfOneIdle = 40 << 10
 // TestManyConnections measures the memory of a gateway with many idle connections while other clients
 // work. Each idle connection has received a response. Then many clients work at once, and none may get an error.
 func TestManyConnections(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Datanodes: 1,
 		Conf: map[string]string{"mini.memory": "2GB"}})
 	s3 := s3raw.New(c.Endpoint)

@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // TestEphemeralStops ends a store as a careless fixture does: with its output closed, and a download unread.
 func TestEphemeralStops(t *testing.T) {
+	testenv.Medium(t)
 	// A handled signal has its default effect in children, even if the tests run under nohup.
 	_, stop := signal.NotifyContext(t.Context(), syscall.SIGHUP)
 	defer stop()

@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
@@ -36,6 +37,7 @@ var goldenLayouts = map[string]string{"one-folder": "data", "four-disks": "disk{
 
 // TestGoldenData opens the folders and restores the backups of every release.
 func TestGoldenData(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	archives, err := filepath.Glob("testdata/golden/*.tar.gz")
 	if err != nil {
@@ -69,6 +71,7 @@ func TestGoldenData(t *testing.T) {
 }
 
 func TestWriteGoldenData(t *testing.T) {
+	testenv.Long(t)
 	if *goldenRelease == "" {
 		t.Skip("no -golden.release")
 	}

@@ -21,6 +21,7 @@ import (
 
 // TestLocalRun uses `ozone local run` from the command line, then kills it and starts it again.
 func TestLocalRun(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	l := harness.Start(t, harness.Options{Kind: harness.LocalRun, Folders: dir})
@@ -99,6 +100,7 @@ func shell(t *testing.T, om string) {
 // TestStart checks that `ozone local run` with an empty directory soon serves S3, and logs the time.
 // The limit is generous, because tests share the machine.
 func TestStart(t *testing.T) {
+	testenv.Long(t)
 	l := harness.Prepare(t, harness.Options{Kind: harness.LocalRun})
 	began := time.Now()
 	check(t, l.Start(t.Context()))
@@ -124,7 +126,7 @@ func TestStart(t *testing.T) {
 // TestSecureLocalRun runs the real clients against `ozone local run` in secure mode, as a
 // user that the command line has created.
 func TestSecureLocalRun(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	l := harness.Start(t, harness.Options{Kind: harness.LocalRun, Folders: dir,

@@ -30,7 +30,7 @@ const memoryLimit = 300 << 20
 // TestMemory writes one object in one request and one in parts, reads both, and watches the anonymous
 // memory of every process.
 func TestMemory(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Datanodes: *memoryDatanodes})
 	peaks := watchMemory(t, c)
 	s3 := &s3raw.Client{Endpoint: c.Endpoint, HTTP: &http.Client{Timeout: 20 * time.Minute}}

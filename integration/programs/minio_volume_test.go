@@ -16,6 +16,7 @@ import (
 
 // The server is killed ever later, until a start has completed the conversion.
 func TestKilledConversionContinues(t *testing.T) {
+	testenv.Medium(t)
 	dir := miniovolume.Unpack(t, miniovolume.Newer)
 	program := filepath.Join(harness.Programs(t), "ozone")
 	env := []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=admin-example",

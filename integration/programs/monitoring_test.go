@@ -18,6 +18,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/problems"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
@@ -30,6 +31,7 @@ type series struct {
 // TestMonitoring compares the dashboard and the alert rules in compose/monitoring with the metrics
 // of a cluster: every selector in them has to match something.
 func TestMonitoring(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	cert, key := certificate(t)
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Datanodes: 1, Conf: map[string]string{

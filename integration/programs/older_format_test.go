@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // olderFiles returns the files by which directories and backups of the build 23301cf4 are known, with their content.
@@ -60,6 +61,7 @@ func describeTree(t *testing.T, dir string) map[string]string {
 // TestOlderDataAreRefusedUntouched: each program and command that gets a directory or a backup of an older build ends
 // with one line that gives the reason, and has not even created a lock file.
 func TestOlderDataAreRefusedUntouched(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	for name, content := range olderFiles() {

@@ -17,6 +17,7 @@ import (
 
 // The real Prometheus applies the shipped rules to a store whose only datanode dies. Nobody asks for the status.
 func TestPrometheusAlertsOnProblems(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	testenv.Need(t, "prometheus")
 	store := harness.Start(t, harness.Options{Kind: harness.Separate, Datanodes: 1})

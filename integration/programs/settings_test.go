@@ -22,7 +22,7 @@ import (
 // TestEverySettingTakesEffect starts a store in every way, with a file that sets every key of the table. Unless the
 // start says that a key has no effect, the servers must have its value, and must listen at its address and print it.
 func TestEverySettingTakesEffect(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, way := range []string{"ozone server a", "ozone server a b", "ozone local run", "om; datanode; s3g"} {
 		t.Run(way, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
@@ -88,6 +89,7 @@ func (c *traceCollector) paths(trace string) []string {
 
 // TestTraces follows a PUT and a GET through the processes of a cluster.
 func TestTraces(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	collector := newTraceCollector(t)
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Datanodes: 1, Env: func(string) []string {

@@ -13,7 +13,7 @@ import (
 
 // Random stores have as much history as their budget allows. A disk or a machine leaves and returns.
 func TestAbsencesEvictOnlyForAWaitingWriter(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const size = 512 << 10
 	body := strings.Repeat("x", size)
 	for i, layout := range [][]int{{4}, {1, 1, 1, 1}} {

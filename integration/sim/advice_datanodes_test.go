@@ -24,6 +24,7 @@ import (
 )
 
 func TestAdviceForDatanodesThatAreAway(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 3, func(c *cluster) {
 		c.kill("dn1")
 		c.cure(advice.Quotes{
@@ -54,6 +55,7 @@ func TestAdviceForDatanodesThatAreAway(t *testing.T) {
 
 // A firewall blocks the data port of a datanode with copies, and then the port of an empty datanode.
 func TestAdviceForABlockedDataPort(t *testing.T) {
+	testenv.Medium(t)
 	var blocked atomic.Value
 	withSite(t, 1, func(c *cluster) {
 		const reach = "that the metadata server can reach their data ports"
@@ -81,6 +83,7 @@ func (f firewall) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 func TestAdviceForADiskThatAnotherProgramHasFilled(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 3, func(c *cluster) {
 		d := c.disks["dn1"]
 		d.leaveFree(0)
@@ -93,6 +96,7 @@ func TestAdviceForADiskThatAnotherProgramHasFilled(t *testing.T) {
 }
 
 func TestAdviceForTheDisksOfADatanode(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 3, func(c *cluster) {
 		d := c.disks["dn1"]
 		d.noInodes.Store(true)
@@ -117,6 +121,7 @@ func TestAdviceForTheDisksOfADatanode(t *testing.T) {
 
 // The load goes on after the remedy, because the disks of an idle store are not tested.
 func TestAdviceForASlowDisk(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 3, func(c *cluster) {
 		c.start("s3g1")
 		s3 := s3raw.Client{Endpoint: "http://s3g1:9878", HTTP: newUndoClient(c.t, 1, c.net.Process("users")).http}
@@ -136,6 +141,7 @@ func TestAdviceForASlowDisk(t *testing.T) {
 
 // Deleted blocks wait for a datanode that stays away for more than a day.
 func TestAdviceForLateWork(t *testing.T) {
+	testenv.Medium(t)
 	testenv.WithoutRace(t) // see simnet.Skip
 	withSite(t, 3, func(c *cluster) {
 		c.put("kept")
@@ -149,6 +155,7 @@ func TestAdviceForLateWork(t *testing.T) {
 
 // A store grows from one machine to several. The numbered datanodes are on the first machine.
 func TestAdviceForShards(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 5, func(c *cluster) {
 		c.disks["dn5"].leaveFree(0)
 		time.Sleep(10 * time.Second) // a heartbeat reports the full disk

@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
 )
 
 func TestAdviceForMetadataServers(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		var full sync.Map // the oms whose disks are full
@@ -45,6 +47,7 @@ func TestAdviceForMetadataServers(t *testing.T) {
 
 // The only om loses its metadata, and founds a new cluster.
 func TestAdviceForLostMetadata(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 1, func(c *cluster) {
 		file := c.backUp()
 		c.wipe("om1")
@@ -63,6 +66,7 @@ func TestAdviceForLostMetadata(t *testing.T) {
 }
 
 func TestAdviceForADatanodeOfAnotherCluster(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 1, func(c *cluster) {
 		c.oms = []string{"om2"}
 		c.start("om2", "dn2")
@@ -84,6 +88,7 @@ func TestAdviceForADatanodeOfAnotherCluster(t *testing.T) {
 }
 
 func TestAdviceForAnUnconfirmedDate(t *testing.T) {
+	testenv.Medium(t)
 	withStoreOf(t, diskSize, func(c *smallStore) { // open mode would trust the date
 		c.stop("s3g1")
 		defer c.start("s3g1")

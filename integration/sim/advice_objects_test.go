@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 )
 
 func TestAdviceForLostObjects(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 1, func(c *cluster) {
 		photos := client.S3Bucket("photos")
 		c.createBucket(photos.Bucket, "", 24*time.Hour)
@@ -31,6 +33,7 @@ func TestAdviceForLostObjects(t *testing.T) {
 }
 
 func TestAdviceForAnIncompleteCheck(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 3, func(c *cluster) {
 		c.stop("dn1")
 		c.check()
@@ -41,6 +44,7 @@ func TestAdviceForAnIncompleteCheck(t *testing.T) {
 }
 
 func TestAdviceForAMassChange(t *testing.T) {
+	testenv.Medium(t)
 	withSmallStore(t, func(s *smallStore) {
 		const objects = 120
 		s.ok(s.root, "PUT /data", "")
@@ -61,6 +65,7 @@ func TestAdviceForAMassChange(t *testing.T) {
 }
 
 func TestAdviceForAHistoryThatFillsTheStore(t *testing.T) {
+	testenv.Medium(t)
 	withSmallStore(t, func(s *smallStore) {
 		deleteAll := func() {
 			for i := range smallDisk / objectSize {

@@ -43,7 +43,7 @@ func newBeliever(t *testing.T, seed uint64) *believer {
 // TestAnswersHold weakens a cluster, asks the status or ok-to-stop at a random moment, destroys all that the answer
 // allows, and reads everything back before any server returns.
 func TestAnswersHold(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	seed := testenv.Seed(t)
 	simnet.Run(t, func(t *testing.T) {
@@ -200,7 +200,7 @@ func (b *believer) serversThatMayStop() (allowed []string) {
 // After a start of the oms, the holders of an object stay away. They are not dead yet, but the status must not promise
 // other copies.
 func TestStatusWithoutTheHolders(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		b := newBeliever(t, 1)

@@ -106,6 +106,7 @@ func (a *assembly) startAndCutPower() {
 }
 
 func TestServerSurvivesPowerCuts(t *testing.T) {
+	testenv.Medium(t)
 	withEachLayout(t, func(a *assembly) {
 		a.startAndCutPower()
 		a.moveIn()
@@ -125,7 +126,7 @@ func TestServerSurvivesPowerCuts(t *testing.T) {
 }
 
 func TestFinalRestorePointHasTheLastUpload(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withEachLayout(t, func(a *assembly) {
 		v := newVault(a.t, false)
 		a.backup = v.config()
@@ -152,7 +153,7 @@ func TestFinalRestorePointHasTheLastUpload(t *testing.T) {
 
 // A new leader gives nobody the lease on the backup for one period.
 func TestStopRightAfterAStartMakesARestorePoint(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withEachLayout(t, func(a *assembly) {
 		v := newVault(a.t, false)
 		a.backup = v.config()
@@ -171,6 +172,7 @@ func TestStopRightAfterAStartMakesARestorePoint(t *testing.T) {
 
 // The second failure within a minute makes the server build the tables anew, on another disk.
 func TestKilledOMIsReplaced(t *testing.T) {
+	testenv.Medium(t)
 	withMachines(t, []int{4}, func(a *assembly) {
 		a.moveIn()
 		disk := func() string { return filepath.Dir(a.running["node1"].boot.om.Load().dir) }
@@ -188,6 +190,7 @@ func TestKilledOMIsReplaced(t *testing.T) {
 
 // Each time the store has grown, it loses the hardware with which it began.
 func TestServerGrowsThroughAllLayouts(t *testing.T) {
+	testenv.Medium(t)
 	withMachines(t, []int{1}, func(a *assembly) {
 		a.moveIn()
 		a.stopAll()
@@ -221,7 +224,7 @@ func TestServerGrowsThroughAllLayouts(t *testing.T) {
 }
 
 func TestNewClusterWaitsForASecondCopyOfItsMetadata(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
 		a.machines["node2"].noOM.Store(true)
 		a.machines["node3"].noOM.Store(true)
@@ -240,6 +243,7 @@ func TestNewClusterWaitsForASecondCopyOfItsMetadata(t *testing.T) {
 
 // Rebuilding a machine on the two others would fill them, and would not let the store survive the loss of another one.
 func TestAbsentMachineIsNotRebuiltOnItsPeers(t *testing.T) {
+	testenv.Medium(t)
 	withMachines(t, []int{2, 2, 2}, func(a *assembly) {
 		a.moveIn()
 		a.cutPower("node3")
@@ -263,7 +267,7 @@ func TestAbsentMachineIsNotRebuiltOnItsPeers(t *testing.T) {
 
 // With 4+2 on three machines, an absent machine leaves no spare shard. One rebuilt shard ends that danger.
 func TestAbsentMachineGetsOnlyOneShardRebuilt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withMachines(t, []int{3, 3, 3}, func(a *assembly) {
 		const shard = 1 << 20
 		a.switchAllOn()
@@ -280,7 +284,7 @@ func TestAbsentMachineGetsOnlyOneShardRebuilt(t *testing.T) {
 
 // An operator pulls a disk as soon as the list says that the disk was removed.
 func TestOMLeavesADiskBeforeItIsRemoved(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withMachines(t, []int{5}, func(a *assembly) {
 		a.moveIn()
 		folderOfOM := func() string { return filepath.Dir(a.running["node1"].boot.om.Load().dir) }

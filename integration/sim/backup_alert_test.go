@@ -13,7 +13,7 @@ import (
 
 // TestBackupAlertFires watches the metric for alerts while the link to the backup is down.
 func TestBackupAlertFires(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		want := func(active bool, period time.Duration) {
 			c.t.Helper()

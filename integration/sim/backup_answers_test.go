@@ -17,7 +17,7 @@ import (
 )
 
 func TestResumeNoticesASlowRound(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	var call atomic.Pointer[func(*http.Request)]
 	change := func(cfg *backup.Config) { cfg.Transport = onRequest{cfg.Transport, &call} }
 	withBackup(t, false, change, func(original *cluster, v *vault) {
@@ -46,7 +46,7 @@ func TestResumeNoticesASlowRound(t *testing.T) {
 }
 
 func TestIdleStoreNoticesMissingBackupFiles(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, folder := range map[string]string{"everything": "", "a pack": "packs/", "the base": "points/"} {
 		t.Run(name, func(t *testing.T) {
 			withBackup(t, false, nil, func(c *cluster, v *vault) {

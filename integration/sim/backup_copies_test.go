@@ -24,7 +24,7 @@ import (
 // TestBackupAfterARollback puts a store back to a snapshot of its machine. The backup has blocks that were written
 // after the snapshot, and must not take new blocks for those. The store is a restored one, whose ids are unusual.
 func TestBackupAfterARollback(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		want := objects{"first": original.store("first", 100)}
 		original.awaitBackup(2 * time.Minute)
@@ -56,7 +56,7 @@ func TestBackupAfterARollback(t *testing.T) {
 
 // TestMovedBackupIsLocked copies a backup to another prefix, where its files can be deleted, and continues it there.
 func TestMovedBackupIsLocked(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Run("without locks", func(t *testing.T) { moveBackup(t, "") })
 	t.Run("in governance mode", func(t *testing.T) { moveBackup(t, minio.Governance) })
 }
@@ -87,7 +87,7 @@ func moveBackup(t *testing.T, mode minio.RetentionMode) {
 }
 
 func TestEmptiedBucketGetsANewBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		c.awaitBackup(2 * time.Minute)
@@ -104,7 +104,7 @@ func TestEmptiedBucketGetsANewBackup(t *testing.T) {
 // TestBackupRemembersHowLongItKeepsPoints: a command or a restored store without the setting must not prune by the
 // default, which is a minute here.
 func TestBackupRemembersHowLongItKeepsPoints(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		at, before := v.points()
@@ -142,7 +142,7 @@ func (o onRequest) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // TestBucketIsPutBack removes the newest files from the bucket, as its return to a snapshot does.
 func TestBucketIsPutBack(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, when := range []string{"between rounds", "during a round", "before the first point of a new start"} {
 		t.Run(when, func(t *testing.T) {
 			var call atomic.Pointer[func(*http.Request)]
@@ -183,7 +183,7 @@ func TestBucketIsPutBack(t *testing.T) {
 
 // TestPackIsLostBeforeItsPoint puts the bucket back to a snapshot from the middle of a round, just before the point.
 func TestPackIsLostBeforeItsPoint(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	var call atomic.Pointer[func(*http.Request)]
 	change := func(cfg *backup.Config) { cfg.Transport, cfg.PackSize = onRequest{cfg.Transport, &call}, 300<<10 }
 	withBackup(t, false, change, func(c *cluster, v *vault) {
@@ -219,7 +219,7 @@ func TestPackIsLostBeforeItsPoint(t *testing.T) {
 
 // TestJunkAmongThePoints adds files that only have the names of points, and then damages true ones.
 func TestJunkAmongThePoints(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, true, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		c.store("a", 100)
@@ -305,7 +305,7 @@ func (u unversioned) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestStoreThatListsNoVersions(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Transport = unversioned{cfg.Transport} }, func(c *cluster, v *vault) {
 		for range 3 {
 			c.store("a", 100)
@@ -318,7 +318,7 @@ func TestStoreThatListsNoVersions(t *testing.T) {
 }
 
 func TestCloneThatSharesTheBackupIsReported(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
 		c.kill("s3g1")
 		c.stop("om1", "dn1")
@@ -359,7 +359,7 @@ func (s *stalling) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestStalledListingIsRepeated(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	change := func(cfg *backup.Config) { cfg.Transport = &stalling{RoundTripper: cfg.Transport} }
 	withBackup(t, false, change, func(c *cluster, _ *vault) { c.awaitBackup(5 * time.Minute) })
 }
@@ -376,7 +376,7 @@ func (e expired) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestHeadersOfFilesAreIgnored(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 100)}
 		c.awaitBackup(2 * time.Minute)
@@ -388,7 +388,7 @@ func TestHeadersOfFilesAreIgnored(t *testing.T) {
 
 // The store still runs with the old password, and must not take the new key files for damaged ones.
 func TestPasswordIsChanged(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, locks := range []bool{false, true} {
 		t.Run(fmt.Sprint("locks=", locks), func(t *testing.T) {
 			withBackup(t, locks, func(cfg *backup.Config) { cfg.Keep = 8 * time.Minute }, func(c *cluster, v *vault) {

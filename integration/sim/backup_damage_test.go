@@ -23,7 +23,7 @@ import (
 
 // TestDamageIsNoticedAndHealed damages or removes each kind of file.
 func TestDamageIsNoticedAndHealed(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = 12 * time.Minute }, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		for _, folder := range []string{"packs/", "points/"} {
@@ -55,7 +55,7 @@ func TestDamageIsNoticedAndHealed(t *testing.T) {
 // TestLostBlock checks that a block which the store has lost neither keeps other data out of the backup, nor fills the
 // repository, and that no point without it counts as complete.
 func TestLostBlock(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		_, before := v.points()
@@ -99,7 +99,7 @@ func TestLostBlock(t *testing.T) {
 
 // TestAttackerWithThePassword replaces all files with ones that decrypt.
 func TestAttackerWithThePassword(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, true, nil, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		c.awaitBackup(2 * time.Minute)
@@ -123,7 +123,7 @@ func TestAttackerWithThePassword(t *testing.T) {
 
 // TestRestoreOfLostContainerEnds restores a point whose only pack is damaged.
 func TestRestoreOfLostContainerEnds(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.store("a", 100)
 		c.awaitBackup(2 * time.Minute)
@@ -146,7 +146,7 @@ func TestRestoreOfLostContainerEnds(t *testing.T) {
 
 // TestGoodCopyOfAPackIsRead puts a damaged pack back after the restore has ended without it.
 func TestGoodCopyOfAPackIsRead(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, x := range []struct {
 		disks, packs int
 		restart, get bool
@@ -208,7 +208,7 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 // TestResumeWithADamagedPack checks that no point of a restored store counts as complete while it needs a pack in which
 // the restore has found damage. The daily check reads too few packs to find it.
 func TestResumeWithADamagedPack(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.PackSize = 1 << 10 }, func(c *cluster, v *vault) {
 		for i := range 100 {
 			c.store(fmt.Sprint(i), 1<<10)
@@ -273,7 +273,7 @@ func (c *cluster) readLost(all objects) {
 
 // TestLossIsKnownAfterARestart asks what "ozone backup wait" asks, at once after each restart.
 func TestLossIsKnownAfterARestart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		for _, key := range []string{"a", "b"} {
 			c.store(key, 700<<10)
@@ -308,7 +308,7 @@ func TestLossIsKnownAfterARestart(t *testing.T) {
 
 // TestRestoreWithADamagedPart checks that a loss is known even if it concerns no finished object.
 func TestRestoreWithADamagedPart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, func(*backup.Config) {}, func(c *cluster, v *vault) {
 		ref := client.KeyRef{BucketRef: bucket, Key: "large"}
 		var open client.UploadRef

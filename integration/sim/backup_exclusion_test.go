@@ -22,7 +22,7 @@ func (c *cluster) wantBackupStatus(pattern string) {
 }
 
 func TestExcludedBucketIsLeftOut(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, excludeCache, func(c *cluster, v *vault) {
 		cache := client.S3Bucket("cache")
 		c.createBucket("cache", "", time.Hour)
@@ -55,6 +55,7 @@ func TestExcludedBucketIsLeftOut(t *testing.T) {
 }
 
 func TestMisspeltExclusionIsNotShownAsLeftOut(t *testing.T) {
+	testenv.Medium(t)
 	withBackup(t, false, excludeCache, func(c *cluster, _ *vault) {
 		c.createBucket("caches", "", time.Hour)
 		c.awaitBackup(2 * time.Minute)
@@ -63,7 +64,7 @@ func TestMisspeltExclusionIsNotShownAsLeftOut(t *testing.T) {
 }
 
 func TestStatusNamesTheBucketWhoseChurnFillsTheBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, _ *vault) {
 		c.createBucket("cache", "", time.Hour)
 		for range 5 {

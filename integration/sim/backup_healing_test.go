@@ -79,7 +79,7 @@ func (c *cluster) awaitHealed(key string, limit time.Duration) {
 }
 
 func TestStoreHealsItselfFromItsBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for scheme, disks := range map[string]int{"": 1, "rs-2-2-1024k": 4} {
 		t.Run(fmt.Sprint(disks, " disks"), func(t *testing.T) {
 			t.Parallel()
@@ -102,7 +102,7 @@ func TestStoreHealsItselfFromItsBackup(t *testing.T) {
 
 // The gateway serves the backup all the time because of a block that the backup lacks, and must follow the new points.
 func TestLastingLossDoesNotStopTheHealing(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, excludeCache, func(c *cluster, _ *vault) {
 		c.createBucket("cache", "", 0)
 		c.putFilled(client.S3Bucket("cache"), "x")
@@ -144,7 +144,7 @@ func (c *cluster) beginFilled(key string) (commit func() error) {
 }
 
 func TestContainerOfDeadDatanodesComesFromTheBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for scheme, disks := range map[string]int{"none": 3, "rs-2-2-1024k": 4} {
 		for state, openMax := range map[string]time.Duration{"OPEN": time.Hour, "CLOSED": 10 * time.Second} {

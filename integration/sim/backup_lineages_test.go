@@ -17,7 +17,7 @@ import (
 )
 
 func TestResumeWaitsForTheOriginal(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		original.store("a", 100)
 		original.awaitBackup(2 * time.Minute)
@@ -38,7 +38,7 @@ func TestResumeWaitsForTheOriginal(t *testing.T) {
 
 // A rehearsal ends with a resume while the original runs.
 func TestPointsAfterARehearsalCanBeRestored(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		time.Sleep(3 * time.Minute) // for the first check
 		at, points := v.points()
@@ -63,7 +63,7 @@ func TestPointsAfterARehearsalCanBeRestored(t *testing.T) {
 
 // The original is idle during the resume, and makes a point before its copy does.
 func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		time.Sleep(5 * time.Minute)
 		at, points := v.points()
@@ -105,7 +105,7 @@ func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
 }
 
 func TestCleanStopMakesALastPoint(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		want := objects{"last": c.store("last", 100)}
@@ -129,7 +129,7 @@ func TestCleanStopMakesALastPoint(t *testing.T) {
 
 // om still lists the dead gateway as the holder of the lease.
 func TestStoppingGatewayDoesNotRelyOnADeadOne(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		c.start("s3g2")
@@ -145,7 +145,7 @@ func TestStoppingGatewayDoesNotRelyOnADeadOne(t *testing.T) {
 
 // The last gateway stops before it has taken over the backup from the first.
 func TestLastGatewayMakesALastPoint(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		c.start("s3g2", "s3g3")
@@ -161,7 +161,7 @@ func TestLastGatewayMakesALastPoint(t *testing.T) {
 
 // The store knows what an incomplete restore has not found, before anything has tried to read it.
 func TestIncompleteRestoreListsItsMissingObjects(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		for _, key := range []string{"lost", "kept"} {
 			original.store(key, 700<<10)
@@ -195,7 +195,7 @@ func TestIncompleteRestoreListsItsMissingObjects(t *testing.T) {
 
 // A store with one disk becomes a cluster. Objects are read while the gateway is still opening the backup.
 func TestRestoreGrowsOntoACluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(small *cluster, v *vault) {
 		want := objects{"old": small.store("old", 700<<10)}
 		small.awaitBackup(2 * time.Minute)

@@ -45,7 +45,7 @@ func (c *cluster) awaitFetched() (names []string) {
 
 // The datanodes that have just fetched a container are lost for good, while the backup cannot be reached.
 func TestDatanodeIsLostDuringARestore(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, scheme := range []string{"none", "rs-2-2-1024k"} {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()

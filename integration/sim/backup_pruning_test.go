@@ -21,7 +21,7 @@ import (
 // TestPruning runs for five times as long as points are kept. The oldest point must restore, and nothing may be left of
 // an object that was deleted at the beginning, although its pack was mostly in use.
 func TestPruning(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const keep = 6 * time.Minute
 	for _, locks := range []bool{false, true} {
 		t.Run(fmt.Sprint("locks=", locks), func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestPruning(t *testing.T) {
 
 // TestPurgeLeavesTheBackup purges a small object, whose pack would otherwise stay for twice the time of the points.
 func TestPurgeLeavesTheBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const keep = 24 * time.Minute // a quarter of it takes the place of the day
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = keep }, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
@@ -140,7 +140,7 @@ func (v *vault) attack() {
 
 // TestFullRepositoryIsPruned starts a gateway while nothing can be written to the backup.
 func TestFullRepositoryIsPruned(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		for range 3 {
 			c.store("a", 1<<20)

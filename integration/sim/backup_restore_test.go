@@ -32,7 +32,7 @@ import (
 // TestEveryPointRestores backs up three oms and five datanodes under faults, over a link that is slow, fails and loses
 // responses. Deleted blocks vanish within seconds, so they do during the rounds.
 func TestEveryPointRestores(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	seed := testenv.Seed(t)
 	t.Log("seed", seed)
@@ -80,7 +80,7 @@ func TestEveryPointRestores(t *testing.T) {
 
 // TestRestoreFits restores a store with 4+2 that is 70 % full onto equal disks, at 1 MB/s and with interruptions.
 func TestRestoreFits(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		const capacity = 24 << 20
@@ -139,7 +139,7 @@ func TestRestoreFits(t *testing.T) {
 
 // An object needs an unknown encryption key, and is purged again. Only the points in between lack the key.
 func TestKeysOfEachPointAreTried(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Medium(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		_, before := v.points()
@@ -173,7 +173,7 @@ func TestKeysOfEachPointAreTried(t *testing.T) {
 
 // TestRestoredStoreIsPaused restores the state from before a lifecycle rule has deleted an object.
 func TestRestoredStoreIsPaused(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	var events atomic.Int64
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close") // an idle real connection would stop the simulated clock

@@ -82,7 +82,7 @@ func (h *churn) check(t *testing.T, p backup.Point, got objects) {
 // TestFirstBackupIsKilled checks that a kill repeats a minute of work and the packs that were under way, and that an
 // idle store only looks for its files.
 func TestFirstBackupIsKilled(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const size, pack, rate, kills = 256 << 10, 260 << 10, 20e3, 4
 	withBackup(t, false, func(cfg *backup.Config) { cfg.PackSize = pack }, func(c *cluster, v *vault) {
 		c.kill("s3g1")
@@ -122,7 +122,7 @@ func TestFirstBackupIsKilled(t *testing.T) {
 
 // TestStoppedBackupIsMissed starts a store again without the settings of its backup.
 func TestStoppedBackupIsMissed(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, _ *vault) {
 		c.awaitBackup(2 * time.Minute)
 		c.stop("s3g1", "om1")
@@ -140,7 +140,7 @@ func TestStoppedBackupIsMissed(t *testing.T) {
 
 // TestTwoWriters lets a gateway finish its round long after another one has taken over, pruned and gone on.
 func TestTwoWriters(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = 8 * time.Minute }, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		c.awaitBackup(2 * time.Minute)
@@ -175,7 +175,7 @@ func TestTwoWriters(t *testing.T) {
 
 // TestDisksTakeTurns swaps the disk with the backup under a running store, also while that is idle.
 func TestDisksTakeTurns(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, _ *vault) {
 		usb, away := c.root+"/usb", c.root+"/away"
 		for _, dir := range []string{usb, away} {
@@ -211,7 +211,7 @@ func TestDisksTakeTurns(t *testing.T) {
 }
 
 func TestBackupIntoItselfIsRefused(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		v := newVault(t, false)

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 var tryBugs = flag.Bool("sim.bugs", false, "let TestFindsBugs build and run the simulation with each deliberate bug")
@@ -31,6 +33,7 @@ var (
 // TestFindsBugs tests the simulation: it must fail with each patch in testdata/bugs. That takes several minutes, so
 // without -sim.bugs (make sim-bugs) the test only checks that the patches still apply.
 func TestFindsBugs(t *testing.T) {
+	testenv.Medium(t)
 	patches, _ := filepath.Glob("testdata/bugs/*.patch")
 	if len(patches) == 0 {
 		t.Fatal("there are no patches")

@@ -46,6 +46,7 @@ func (c *cluster) wantSoundMetadata() {
 
 // A container that was opened while a datanode was down cannot be copied until its writers have ended their blocks.
 func TestCheckPassesWhileContainerAwaitsItsCopy(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 3, func(c *cluster) {
 		c.kill("dn1")
 		time.Sleep(time.Minute)

@@ -12,7 +12,7 @@ import (
 
 // Copies of an object with one replica, and objects of the class REDUCED_REDUNDANCY, are as safe as their bucket says.
 func TestCopiesGetTheRedundancyOfTheirBucket(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		_, err := c.admin.CreateBucket(c.ctx(),
 			client.CreateBucketOptions{Volume: "s3v", Bucket: "scratch", S3: true, Replication: client.One})

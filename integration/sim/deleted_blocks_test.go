@@ -12,7 +12,7 @@ import (
 
 // One datanode returns to a snapshot of its disk, after the others have deleted a block and compacted its container.
 func TestDeletedBlockDoesNotReturnFromAnOldReplica(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, fenceAfter := range map[string]time.Duration{"before the fence": 24 * time.Hour, "after": time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			withSite(t, 3, func(c *cluster) {

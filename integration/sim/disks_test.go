@@ -171,6 +171,7 @@ func (m *swappedDisks) strike() {
 // TestWhoMayWrite starts a server with any half of its disks, while disks go away, hang, fail, return, join and leave.
 // Whenever it accepts a write, it must have all earlier ones. With all disks it must accept writes.
 func TestWhoMayWrite(t *testing.T) {
+	testenv.Medium(t)
 	first := testenv.Seed(t)
 	for seed := first; seed < first+uint64(max(*episodes, testenv.Cases(6))); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -198,7 +199,7 @@ func TestWhoMayWrite(t *testing.T) {
 
 // The journal goes on within 10 s after any one disk has begun to hang, and at once after one has failed.
 func TestPauseOfTheJournal(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, n := range []int{3, 4, 12} {
 		synctest.Test(t, func(t *testing.T) {
 			m := newSwappedDisks(t, 1, n)

@@ -41,6 +41,7 @@ const (
 // responses together must be linearizable, and the cluster must work again after each fault. At the end, everything
 // that was acknowledged must be there, with all its replicas or shards.
 func TestFaults(t *testing.T) {
+	testenv.Medium(t)
 	first := testenv.Seed(t)
 	var failed atomic.Bool
 	wanted := cmp.Or(*episodes, testenv.Cases(4))

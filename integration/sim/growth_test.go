@@ -81,6 +81,7 @@ func TestGrownServerSpreadsItsData(t *testing.T) {
 }
 
 func TestNoWriteDependsOnOneMachine(t *testing.T) {
+	testenv.Medium(t)
 	withGrownServer(t, 3, func(c *cluster) {
 		c.await("a machine may fail", 10*time.Minute, c.survivesAMachine)
 		c.kill("dn5", "dn6", "dn7", "dn8")
@@ -100,6 +101,7 @@ func TestNoWriteDependsOnOneMachine(t *testing.T) {
 }
 
 func TestOutageOfAMachineConvertsNothing(t *testing.T) {
+	testenv.Medium(t)
 	withGrownServer(t, 4, func(c *cluster) {
 		c.await("a machine may fail", 10*time.Minute, c.survivesAMachine)
 		c.kill(growingMachines[3]...)
@@ -113,6 +115,7 @@ func TestOutageOfAMachineConvertsNothing(t *testing.T) {
 }
 
 func TestDataMoveToAnAddedMachine(t *testing.T) {
+	testenv.Medium(t)
 	withGrownServer(t, 3, func(c *cluster) {
 		c.await("a machine may fail", 10*time.Minute, c.survivesAMachine)
 		c.createBucket("copies", "none", 0)
@@ -131,7 +134,7 @@ func TestDataMoveToAnAddedMachine(t *testing.T) {
 }
 
 func TestLastCopyIsRebuiltOnItsOwnMachine(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withGrownServer(t, 3, func(c *cluster) {
 		c.await("a machine may fail", 10*time.Minute, c.survivesAMachine)
 		c.createBucket("copies", "none", 0)

@@ -9,6 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/problems"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
@@ -31,6 +32,7 @@ func (c *cluster) awaitJobProblem(kind problems.Kind, present bool) (summary str
 }
 
 func TestIdleReplicationNoticesALostTarget(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		e := &episode{cluster: newSite(t, 1, 1<<30)}
@@ -58,6 +60,7 @@ func TestIdleReplicationNoticesALostTarget(t *testing.T) {
 }
 
 func TestDailyBackupNoticesALostRepository(t *testing.T) {
+	testenv.Medium(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Interval = 24 * time.Hour }, func(c *cluster, v *vault) {
 		time.Sleep(time.Minute) // simulated; the first round succeeds
 		c.awaitJobProblem(problems.BackupIncomplete, false)

@@ -22,6 +22,7 @@ func TestMain(m *testing.M) {
 
 // TestMain can be deleted when this test passes under the race detector without it.
 func TestTimersThatAreDueTogetherDoNotCrashTheRaceDetector(t *testing.T) {
+	testenv.Medium(t)
 	synctest.Test(t, func(*testing.T) {
 		var waiters sync.WaitGroup
 		for range 4 {

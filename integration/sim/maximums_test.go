@@ -27,7 +27,6 @@ func longestPath(n int) string { return "/" + bucket.Bucket + "/" + longestKey(n
 
 // withMaximums runs a test with a secure store that has a bucket, replicates, and makes backups.
 func withMaximums(t *testing.T, test func(*smallStore, *vault)) {
-	testenv.Slow(t)
 	testenv.WithoutRace(t)
 	withStoreOf(t, 1<<30, func(s *smallStore) {
 		v, secure := newVault(s.t, false), s.changeOM
@@ -70,6 +69,7 @@ func (s *smallStore) copyDeleteAndUndo() {
 }
 
 func TestMostAppendsAndKeys(t *testing.T) {
+	testenv.Long(t)
 	withMaximums(t, func(s *smallStore, v *vault) {
 		log := ""
 		for n := range 10_000 {
@@ -123,6 +123,7 @@ func (s *smallStore) repeatBlock(key, content string) {
 }
 
 func TestLargestObject(t *testing.T) {
+	testenv.Long(t)
 	withMaximums(t, func(s *smallStore, v *vault) {
 		block := make([]byte, largestBlock)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(block)

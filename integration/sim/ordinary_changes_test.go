@@ -21,7 +21,7 @@ import (
 )
 
 func TestMirrorGetsTwoNewDisks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withOperator(t, []int{2}, func(o *careless) {
 		m := o.machines["node1"]
 		old, fresh := m.folders, []string{o.newFolderOn(m), o.newFolderOn(m)}
@@ -48,7 +48,7 @@ func TestMirrorGetsTwoNewDisks(t *testing.T) {
 
 // The steps are those of docs/tutorials/cluster.md.
 func TestMachineWithMetadataIsReplacedUnderAnotherName(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withOperator(t, []int{1, 1, 1}, func(o *careless) {
 		old := o.machines["node3"]
 		o.cutPower(old.name)
@@ -69,7 +69,7 @@ func TestMachineWithMetadataIsReplacedUnderAnotherName(t *testing.T) {
 }
 
 func TestLateSSDIsWaitedFor(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for late, disks := range map[time.Duration][]int{10 * time.Second: {2}, time.Minute: {1, 1, 1}} {
 		t.Run(fmt.Sprint(len(disks), " machines"), func(t *testing.T) {
 			withMachines(t, disks, func(a *assembly) {
@@ -115,7 +115,7 @@ func (a *assembly) checkOMsOnSSDs() error {
 }
 
 func TestReinstalledMachineServesNoPlainHTTP(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
 		certificate, key := certs.Write(a.t, a.newDir(), 1)
 		https := map[string]string{"mini.s3g.tls.cert.file": certificate, "mini.s3g.tls.key.file": key}
@@ -135,7 +135,7 @@ func TestReinstalledMachineServesNoPlainHTTP(t *testing.T) {
 }
 
 func TestLateDisksAreWaitedFor(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withEachLayout(t, func(a *assembly) {
 		a.moveIn()
 		a.cutPower("node1")
@@ -153,7 +153,7 @@ func TestLateDisksAreWaitedFor(t *testing.T) {
 }
 
 func TestMachineThatWasOffDoesNotReviveThePassword(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withOperator(t, []int{1, 1, 1}, func(o *careless) {
 		o.switchOff("node3")
 		o.changePassword(o.machines["node1"], "")
@@ -178,7 +178,7 @@ func TestMachineThatWasOffDoesNotReviveThePassword(t *testing.T) {
 
 // The copy is also the way to a bigger disk, for an operator who leaves the old folder where it is.
 func TestCopySparesTheBackupOfItsOriginal(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withOperator(t, []int{1}, func(o *careless) {
 		v, m := newVault(o.t, false), o.machines["node1"]
 		o.whileOff(m.name, func() { o.backup = v.config() })
@@ -208,7 +208,7 @@ func TestCopySparesTheBackupOfItsOriginal(t *testing.T) {
 
 // fstab still lists the paths that the disks have left.
 func TestHonestMovesKeepTheBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, move := range map[string]func(o *careless, m *machine){
 		"a disk dies, and the others move up": func(o *careless, m *machine) {
 			o.whileOff(m.name, func() {
@@ -251,7 +251,7 @@ func TestHonestMovesKeepTheBackup(t *testing.T) {
 }
 
 func TestCopyOfAClusterSparesTheSSDOfItsOriginal(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
 		a.moveInWithSSDs()
 		a.stopAll()
@@ -276,7 +276,7 @@ func TestCopyOfAClusterSparesTheSSDOfItsOriginal(t *testing.T) {
 }
 
 func TestRecoveryNamesANewerBackupOfTheMetadata(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withOperator(t, []int{2}, func(o *careless) {
 		folders := o.machines["node1"].folders
 		time.Sleep(2 * time.Minute)
@@ -303,7 +303,7 @@ func TestRecoveryNamesANewerBackupOfTheMetadata(t *testing.T) {
 
 // A machine that starts first cannot know that its key is the wrong one.
 func TestMachineWithAnotherAdminKeyStopsNoOther(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withOperator(t, []int{1, 1, 1}, func(o *careless) {
 		o.stopAll()
 		o.changeAdminKey(o.machines["node1"], "")
@@ -315,7 +315,7 @@ func TestMachineWithAnotherAdminKeyStopsNoOther(t *testing.T) {
 }
 
 func TestAllMachinesGetSSDsAtOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
 		a.moveIn()
 		a.stopAll()
@@ -335,7 +335,7 @@ func TestAllMachinesGetSSDsAtOnce(t *testing.T) {
 }
 
 func TestFourDisksShrinkToAMirror(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withOperator(t, []int{4}, func(o *careless) {
 		m := o.machines["node1"]
 		for _, folder := range m.folders[2:] {
@@ -356,7 +356,7 @@ func TestFourDisksShrinkToAMirror(t *testing.T) {
 
 // The om of the test has the latest term, so it wins an election against any one of the real oms.
 func TestMachineOfATestCopyDoesNotOustTheOriginals(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
 		forEachDisk := func(do func(folder string)) {
 			a.stopAll()
@@ -391,7 +391,7 @@ func TestMachineOfATestCopyDoesNotOustTheOriginals(t *testing.T) {
 
 // The operator returns to the snapshot from before a growth, uses the store, and tries again with the same disks.
 func TestSecondGrowthNeedsEmptyDisks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, grow := range map[string]func(*assembly){
 		"disks": func(a *assembly) { a.addDisks("node1", 3, 1<<30) },
 		"machines": func(a *assembly) {

@@ -18,7 +18,7 @@ import (
 // Slowness alone causes no error and no repair. The gateways have memory for only some of the transfers, and the
 // clients never repeat a request.
 func TestSlowIsNotBroken(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const rate = 1e6 // bytes per second
 	for name, slow := range map[string]struct{ disks, links []string }{
 		"one disk":  {disks: datanodes[:1]},

@@ -75,7 +75,7 @@ func (c *cluster) wantContent(key client.KeyRef, body []byte) {
 
 // Uploads at several speeds have unfinished blocks while all datanodes are restarted.
 func TestPlannedRestartsFailNoUpload(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, steps := range map[string][][]string{
 		"datanodes": {{"dn1"}, {"dn2"}, {"dn3"}, {"dn4"}, {"dn5"}, {"dn6"}},
 		"machines":  threeMachines,
@@ -123,7 +123,7 @@ func restartDuringUploads(c *cluster, steps [][]string) {
 // A client that has found a machine down must use it again after its restart. Otherwise, what it writes during the
 // restart of the second machine is only on the third.
 func TestRestartedDatanodesGetBlocksAtOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	simnet.Run(t, func(t *testing.T) {
 		c, body := newClusterOfThreeMachines(t), noise(1<<20)
 		key := client.KeyRef{BucketRef: client.S3Bucket(stripedBucket), Key: "key"}
@@ -145,7 +145,7 @@ func TestRestartedDatanodesGetBlocksAtOnce(t *testing.T) {
 
 // Kubernetes replaces all machines by empty ones, each as soon as the datanodes of the last one are ready.
 func TestMachinesAreReplacedNoFasterThanRebuilt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	simnet.Run(t, func(t *testing.T) {
 		c, body := newClusterOfThreeMachines(t), noise(1<<20)
 		put := func(bucket, name string, o client.PutOptions) client.KeyRef {
@@ -183,7 +183,7 @@ func TestMachinesAreReplacedNoFasterThanRebuilt(t *testing.T) {
 
 // As soon as an om with an empty disk is ready, the group can do without the other follower.
 func TestReadyOMHasAVote(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		leader, followers := c.leader()
 		c.net.Delay(leader, followers[0], 50*time.Millisecond)
@@ -206,7 +206,7 @@ func TestReadyOMHasAVote(t *testing.T) {
 
 // The status says why there is no leader, also in the first seconds, for which the command waits.
 func TestStatusExplainsALostMajorityAtOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		leader, followers := c.leader()
 		c.kill(leader, followers[0])

@@ -176,6 +176,7 @@ func (c *cluster) wantSuperseded(names ...string) {
 
 // A restored om serves nobody until an operator lets it adopt the datanodes. The adoption survives a power cut.
 func TestRestoreNeedsAdoption(t *testing.T) {
+	testenv.Medium(t)
 	scenario(t, func(c *cluster) {
 		file := c.backUp()
 		c.put("after the backup")
@@ -199,6 +200,7 @@ func TestRestoreNeedsAdoption(t *testing.T) {
 }
 
 func TestAdoptionNamesANewerBackup(t *testing.T) {
+	testenv.Medium(t)
 	for _, discard := range []bool{false, true} {
 		t.Run(fmt.Sprint("discard=", discard), func(t *testing.T) {
 			scenario(t, func(c *cluster) {
@@ -233,7 +235,7 @@ func TestAdoptionNamesANewerBackup(t *testing.T) {
 
 // A datanode that was off during the adoption stays out until the command is repeated, and stops nothing.
 func TestDatanodeMissesTheAdoption(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		c.stop("dn5", "om1")
 		c.wipe("om2", "om3")
@@ -259,7 +261,7 @@ func TestDatanodeMissesTheAdoption(t *testing.T) {
 // A backup is tested elsewhere, where the operator adopts no datanodes and deletes an object. Later that directory is
 // started in the real cluster while everything else is off, so that no server can know better.
 func TestCopyFromADrillNeverWins(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		file := c.backUp()
 		c.put("after the backup")
@@ -317,7 +319,7 @@ func (c *cluster) restoreWholeStore() {
 // An om is started by mistake with the directory from a drill in which the whole store was restored. It even gets a
 // datanode of its own before it hears from those of the original.
 func TestRestoredStoreBesideItsOriginal(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		c.restoreWholeStore()
 		c.net.Partition([]string{"om1", "dn6"}, without(servers, "om1"))
@@ -336,7 +338,7 @@ func TestRestoredStoreBesideItsOriginal(t *testing.T) {
 
 // An empty om starts at the same time as the om from such a drill. It must not join that one.
 func TestEmptyOMBesideARestoredStore(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		own := c.dirs["om1"]
 		c.restoreWholeStore()
@@ -358,7 +360,7 @@ func TestEmptyOMBesideARestoredStore(t *testing.T) {
 // om registers its first datanode, and both stop before the datanode has recorded the response. A server that becomes
 // a cluster runs alone for just that long.
 func TestRestoredStoreAcceptsADatanodeThatMissedItsRegistration(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		c.restoreWholeStore()
 		c.stop("om2", "om3")
@@ -383,7 +385,7 @@ func TestRestoredStoreAcceptsADatanodeThatMissedItsRegistration(t *testing.T) {
 
 // One datanode has survived the disaster. If it were adopted, it would delete what was written after the backup.
 func TestRestoredStoreAdoptsNoDatanode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		c.restoreWholeStore()
 		c.wipe("om2", "om3", "dn1", "dn2", "dn3", "dn4")
@@ -412,7 +414,7 @@ func TestRestoredStoreAdoptsNoDatanode(t *testing.T) {
 
 // The backup of a store without data is not needed from the start. Datanodes that come later must still be accepted.
 func TestRestoreWithoutData(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(3 * time.Minute)
 		c.close()
@@ -437,6 +439,7 @@ func TestRestoreWithoutData(t *testing.T) {
 
 // An om is recovered because it cannot reach the others, which have lost nothing.
 func TestNeedlessRecovery(t *testing.T) {
+	testenv.Medium(t)
 	scenario(t, func(c *cluster) {
 		c.net.Partition([]string{"om3"}, []string{"om1", "om2"})
 		c.put("late")
@@ -461,7 +464,7 @@ func TestNeedlessRecovery(t *testing.T) {
 // The two oms that were thought lost return with their old metadata, and with a datanode that still follows them. They
 // are a majority of their group, but must not serve. An operator can still go back to them.
 func TestOldOMsReturn(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		// After a clean restart every om has the identity of its cluster on disk, as in a cluster that is not new.
 		// Without it, om2 and om3 would not serve either, but they would wait for a leader instead of ending.
@@ -497,7 +500,7 @@ func TestOldOMsReturn(t *testing.T) {
 // A backup is restored on a machine whose clock is a day ahead. Later it is restored again, with the right time. The
 // datanodes do not go back to an earlier recovery, but the advised command gets past it.
 func TestRestoreAfterARecoveryWithAWrongClock(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		file := c.backUp()
 		c.wipe(oms...)
@@ -519,7 +522,7 @@ func TestRestoreAfterARecoveryWithAWrongClock(t *testing.T) {
 // An om is recovered while it can reach neither the other oms nor a datanode, and is told to serve without datanodes.
 // It stops serving when they report that they follow other metadata.
 func TestDatanodesAppearAfterAll(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		c.net.Partition([]string{"om3"}, without(servers, "om3"))
 		c.put("late")
@@ -537,7 +540,7 @@ func TestDatanodesAppearAfterAll(t *testing.T) {
 
 // The copy from a drill runs in the place of om1 while the disk of om3 is replaced. om3 must not join the copy.
 func TestEmptyOMBesideACopy(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		file, real := c.backUp(), c.dirs["om1"]
 		c.stop("om1")
@@ -555,7 +558,7 @@ func TestEmptyOMBesideACopy(t *testing.T) {
 // The datanodes continue one base minute by minute, also when the om that they have asked is off. After the loss of
 // all oms, nothing older than a minute is missing.
 func TestBackupsAreAMinuteOld(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	scenario(t, func(c *cluster) {
 		keys := []string{"early"}
 		for minute, off := range []string{"", "", "om1", "om2", "om3", ""} {
@@ -600,6 +603,7 @@ func TestBackupsAreAMinuteOld(t *testing.T) {
 
 // The command that om names must also work for metadata that was never recovered or restored.
 func TestAllDatanodesAreLost(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 1, func(c *cluster) {
 		c.wipe("dn1")
 		c.stop("om1")

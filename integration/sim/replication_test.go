@@ -25,7 +25,7 @@ import (
 // become equal to them without a command. The targets are buckets of the same cluster, reached through one gateway, so
 // the faults strike both sites.
 func TestReplicationUnderFaults(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		e := newEpisode(t, testenv.Seed(t))
@@ -54,7 +54,7 @@ var outage = flag.Duration("sim.outage", 5*time.Minute, "for how long the target
 
 // TestTargetIsGoneForLong writes a thousand objects while the gateway of the target is off.
 func TestTargetIsGoneForLong(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		e := &episode{cluster: newSite(t, 1, 1<<30)}

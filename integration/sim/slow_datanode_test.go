@@ -60,7 +60,7 @@ func (c *cluster) wantSlow(host string) {
 
 // The scheme needs all five datanodes. The yardstick is the same store with the slow datanode stopped.
 func TestSlowMemberIsLeftOutAndReturns(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const usualSync = 100 * time.Millisecond // keeps the number of uploads small
 	for name, slowDown := range map[string]func(*cluster){
 		"disk": func(c *cluster) { c.disks["dn1"].slowDown(3 * time.Second) },
@@ -113,7 +113,7 @@ func TestSlowMemberIsLeftOutAndReturns(t *testing.T) {
 
 // Uploads that are queued for a dying disk go elsewhere, and every object has all its shards.
 func TestQueuedUploadsLeaveASlowDisk(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	simnet.Run(t, func(t *testing.T) {
 		c := newCluster(t, 1, func(c *cluster) {
 			c.changeOM = func(cfg *om.Config) { cfg.Blocks = om.DefaultConfig().Blocks }
@@ -142,7 +142,7 @@ func TestQueuedUploadsLeaveASlowDisk(t *testing.T) {
 
 // One of four machines with six disks is cut off without a sign.
 func TestOneTimeoutExcludesAMachine(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withMachines(t, []int{6, 6, 6, 6}, func(a *assembly) {
 		a.moveIn()
 		a.useMachine("node1")

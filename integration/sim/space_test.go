@@ -30,7 +30,7 @@ func (s *smallStore) usedOnDisk() uint64 {
 
 // Deleting a block of less than a page frees nothing, so only compactions free space here.
 func TestSmallObjectsOnHalfOfADiskCanBeOverwritten(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const capacity, size, objects = smallDisk, 4000, smallDisk / 2 / 4000
 	withStoreOf(t, capacity, func(s *smallStore) {
 		defaults := s.changeOM
@@ -56,6 +56,7 @@ func TestSmallObjectsOnHalfOfADiskCanBeOverwritten(t *testing.T) {
 }
 
 func TestAStoreThatUploadsHaveFilledSaysSo(t *testing.T) {
+	testenv.Medium(t)
 	withSmallStore(t, func(s *smallStore) {
 		s.ok(s.root, "PUT /data", "")
 		s.ok(s.root, "PUT /data/object", content(1))
@@ -110,7 +111,7 @@ func TestAStoreThatUploadsHaveFilledSaysSo(t *testing.T) {
 
 // The status promises the space that uploads then get, and warns only of history that must stay.
 func TestHistoryThatMayBeEvictedIsFreeSpace(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withSmallStore(t, func(s *smallStore) {
 		const objects = 42 // nearly all that fit
 		deleteAll := func() {

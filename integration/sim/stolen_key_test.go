@@ -206,6 +206,7 @@ func (s *smallStore) attack(thief conformance.Signer, objects int) {
 
 // A stolen key cannot destroy yesterday's data, even if the attack goes on until the end of the day.
 func TestStolenKey(t *testing.T) {
+	testenv.Medium(t)
 	for _, action := range []string{"s3:*", "*"} {
 		for _, percent := range []int{30, 50, 80} {
 			t.Run(fmt.Sprint(action, percent), func(t *testing.T) {
@@ -246,7 +247,7 @@ func (s *smallStore) surviveAttack(action string, objects int) {
 
 // A third of a bucket is deleted in small series. That is an attack if the objects are old, and may be a cache otherwise.
 func TestSlowAttackIsReported(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withSmallStore(t, func(s *smallStore) {
 		const objects = 120
 		write := func(bucket string) {
@@ -285,7 +286,7 @@ func TestSlowAttackIsReported(t *testing.T) {
 
 // On the first day, the originals stay as long as there is space for them.
 func TestFirstImportIsOverwritten(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withSmallStore(t, func(s *smallStore) {
 		const objects = 21 // twice as many leave less than a tenth free
 		s.ok(s.root, "PUT /data", "")
@@ -307,7 +308,7 @@ func TestFirstImportIsOverwritten(t *testing.T) {
 
 // A cache writes many times the size of the disk, as fast as it can. No write fails, and another bucket loses nothing.
 func TestCacheNeverNoticesTheHistory(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, c := range []struct{ percent, disks int }{{16, 50}, {50, 4}, {80, 4}} {
 		t.Run(fmt.Sprint(c.percent), func(t *testing.T) {
 			withSmallStore(t, func(s *smallStore) { s.runCache(c.percent/2, c.disks*smallDisk/objectSize) })
@@ -337,7 +338,7 @@ func (s *smallStore) runCache(entries, writes int) {
 
 // One PUT of half of the disk displaces young history, and not much more of it than it needs.
 func TestLargePutDisplacesYoungHistory(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, bucket := range []string{"data", "other"} {
 		t.Run(bucket, func(t *testing.T) {
 			const scale = 8 // a chunk must be much less than a twentieth of the disk
@@ -368,7 +369,7 @@ func TestLargePutDisplacesYoungHistory(t *testing.T) {
 
 // The status names the command that frees a full store, and the store takes writes within 10 s after it.
 func TestPurgeFreesSpaceAtOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withSmallStore(t, func(s *smallStore) {
 		s.ok(s.root, "PUT /data", "")
 		s.fill(s.root, "data")
@@ -399,7 +400,7 @@ func TestPurgeFreesSpaceAtOnce(t *testing.T) {
 
 // After a purge, not even a record that is smaller than a page is left on the disk.
 func TestPurgeErases(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	withSmallStore(t, func(s *smallStore) {
 		const record = "Jane Example: confidential"
 		s.ok(s.root, "PUT /data", "")
@@ -424,7 +425,7 @@ func TestPurgeErases(t *testing.T) {
 
 // Parity shards cannot be searched for the text, so the test also counts the bytes that are not zero.
 func TestPurgeErasesShards(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		const text = "Jane Example: confidential"

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // The disks of the first machine are enough for three copies, but a cluster stores nothing on one machine alone.
 func TestStatusReportsThatOnlyOneMachineHasSpace(t *testing.T) {
+	testenv.Medium(t)
 	withMachines(t, []int{3, 1, 1}, func(a *assembly) {
 		a.moveIn()
 		for name, d := range a.disks {
@@ -34,6 +36,7 @@ func TestStatusReportsThatOnlyOneMachineHasSpace(t *testing.T) {
 }
 
 func TestMachineInMaintenanceIsNotRebuiltOnItsPeers(t *testing.T) {
+	testenv.Medium(t)
 	withMachines(t, []int{2, 2, 2}, func(a *assembly) {
 		a.moveIn()
 		before := a.usedBytes()
@@ -55,6 +58,7 @@ func TestMachineInMaintenanceIsNotRebuiltOnItsPeers(t *testing.T) {
 
 // The expressions stand for the dashboard and the alert. The fourth machine has no om.
 func TestEveryMachineExportsThatAnotherStaysDown(t *testing.T) {
+	testenv.Medium(t)
 	withMachines(t, []int{1, 1, 1, 1}, func(a *assembly) {
 		for _, m := range a.machines {
 			m.settings["mini.s3g.metrics.public"] = "true"
@@ -76,6 +80,7 @@ func TestEveryMachineExportsThatAnotherStaysDown(t *testing.T) {
 }
 
 func TestAddressOfAnAbsentDatanodeIsGivenUp(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 1, func(c *cluster) {
 		addressOfObject := func() string {
 			o, err := c.admin.GetObject(c.ctx(), client.KeyRef{BucketRef: bucket, Key: "early"}, "")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -27,6 +28,7 @@ func (c *cluster) awaitWork(pattern string) {
 }
 
 func TestRebuildSaysWhatItWaitsFor(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 3, func(c *cluster) {
 		c.awaitWork("")
 		c.kill("dn1")
@@ -41,6 +43,7 @@ func TestRebuildSaysWhatItWaitsFor(t *testing.T) {
 }
 
 func TestRemovalSaysWhatItWaitsFor(t *testing.T) {
+	testenv.Medium(t)
 	withSite(t, 3, func(c *cluster) {
 		nodes, err := c.admin.ListNodes(c.ctx())
 		c.must(err)
@@ -54,6 +57,7 @@ func TestRemovalSaysWhatItWaitsFor(t *testing.T) {
 }
 
 func TestResyncSaysWhatItWaitsFor(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		e := &episode{cluster: newSite(t, 1, 1<<30)}

@@ -54,7 +54,7 @@ func (l *oneNarrowLink) Node(n *commonpb.Node) Blocks {
 
 // The slow datanode has a backlog of half a minute or more. It keeps all its copies, and no block is cut short.
 func TestASlowDatanodeOnlySlowsUploadsDown(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const uploads = 10
 	data := testBytes(3*mib, 1)
 	for _, nodes := range []int{3, 4} { // replicas and stripes
@@ -110,6 +110,7 @@ func TestASlowUploadIsOneBlock(t *testing.T) {
 }
 
 func TestStalledUploadsDelayOnlyTheLargeUploadsOfTheirUser(t *testing.T) {
+	testenv.Medium(t)
 	data := testBytes(2*mib, 1)
 	inStripeWorld(t, 3, withLittleMemory, func(t *testing.T, _ *stripeWorld, c *Client) {
 		put := func(user string, body io.Reader, size int) error {
@@ -150,6 +151,7 @@ func TestStalledUploadsDelayOnlyTheLargeUploadsOfTheirUser(t *testing.T) {
 
 // The memory has space for the stripes of two uploads, and the slow ones take minutes.
 func TestSlowSendersGiveWayToOtherUploadsOfTheirUser(t *testing.T) {
+	testenv.Medium(t)
 	data := testBytes(6*mib+1, 1)
 	inStripeWorld(t, 6, withLittleMemory, func(t *testing.T, w *stripeWorld, c *Client) {
 		var slow sync.WaitGroup
@@ -193,6 +195,7 @@ func (s steadySender) Read(p []byte) (int, error) {
 
 // The memory has space for the stripes of two uploads, and each video takes 14 seconds.
 func TestLongUploadsOfOneUserTakeTurns(t *testing.T) {
+	testenv.Medium(t)
 	const videos = 3
 	data := testBytes(21*mib, 1)
 	inStripeWorld(t, 6, withLittleMemory, func(t *testing.T, w *stripeWorld, c *Client) {

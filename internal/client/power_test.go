@@ -281,6 +281,7 @@ func (p *powerWorld) mustHaveAll(c *Client, have map[int][]byte) error {
 // all at once, before any disk operation, on all replicas that acknowledged the write. Use
 // -power.losses=20000 for a long run.
 func TestHistoriesWithPowerLoss(t *testing.T) {
+	testenv.Medium(t)
 	losses, histories := 0, 0
 	wanted := cmp.Or(*powerLosses, testenv.Cases(200))
 	for losses < wanted && !t.Failed() {

@@ -56,7 +56,7 @@ func readConcurrently(t *testing.T, c *Client, readers int, want []byte) {
 }
 
 func TestHedgedReadsDoNotOverloadCongestedLinks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const readers = 24
 	data := testBytes(8*mib, 1)
 	for _, nodes := range []int{3, 6} { // replicas and stripes

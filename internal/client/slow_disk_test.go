@@ -128,7 +128,7 @@ func readStore(ctx context.Context, s *store.Set, req *dnpb.ReadRequest) (*dnpb.
 // Uploads and downloads on a slow disk take long, but succeed. A datanode times out if its disk
 // stops working, not if it has much work.
 func TestSlowDisk(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, c := range []struct {
 		nodes, rate, clients, size int
 		burst                      bool // the disk is fast at first

@@ -267,6 +267,7 @@ func (w *stripeWorld) spare(t *testing.T, c *Client, name string) (spare []int) 
 
 // TestAShardFailsAWrite: a block begins only on all its shards. Later it can lose one, but not for lack of space.
 func TestAShardFailsAWrite(t *testing.T) {
+	testenv.Medium(t)
 	data := testBytes(5*mib+5, 3) // two full stripes of 2+2, and a short one
 	for _, test := range []struct {
 		fault fault

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // slowBody waits before each read.
@@ -24,6 +25,7 @@ func (b slowBody) Read(p []byte) (int, error) {
 
 // A write or a read may take longer than a block token is valid. No replica is blamed for this.
 func TestTokensOfSlowTransfers(t *testing.T) {
+	testenv.Medium(t)
 	w := newWorld(3, 3, 2)
 	w.tokenLife = time.Hour
 	inWorld(t, w, func(t *testing.T, c *Client) {

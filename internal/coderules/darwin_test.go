@@ -28,7 +28,7 @@ type listed struct {
 // macOS finds the same errors, but compiles the standard library and every dependency first,
 // which takes minutes.
 func TestDarwin(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Medium(t)
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-test", "-deps",
 		"-json=Dir,ImportPath,ForTest,GoFiles,ImportMap", module+"...")
 	cmd.Env = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")

@@ -10,7 +10,7 @@ import (
 
 // TestJavaScript type-checks and lints the console, with tsconfig.json and .eslintrc.json of s3g/console.
 func TestJavaScript(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Medium(t)
 	for tool, args := range map[string][]string{"tsc": {"-p", "."}, "eslint": {"assets"}} {
 		t.Run(tool, func(t *testing.T) {
 			testenv.Need(t, tool)

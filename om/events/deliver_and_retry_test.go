@@ -222,6 +222,7 @@ func TestNotifications(t *testing.T) {
 // A target that is down holds up neither writers nor other targets, and gets all there
 // was, in order, when it is back.
 func TestNotificationsToATargetThatIsDown(t *testing.T) {
+	testenv.Medium(t)
 	down, up := newHook(t), newHook(t)
 	down.set(true)
 	f := newFixture(t, targets("down=webhook:"+down.URL, "up=webhook:"+up.URL))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/truetime"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -120,6 +121,7 @@ func TestSlowChangeAfterHarmlessOnes(t *testing.T) {
 
 // A backup tool keeps two backups. Between its runs, the history expires and om forgets what it has in memory.
 func TestMonthlyRotationIsRoutine(t *testing.T) {
+	testenv.Medium(t)
 	const month, months = 31 * 24 * time.Hour, 8
 	r := newRigInThePast(t, months*month)
 	backups := [][]*ompb.KeyToDelete{r.putMany("one", "a/", 110), r.putMany("one", "b/", 110)}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -20,6 +21,7 @@ func (r *rig) warns() bool {
 }
 
 func TestRenameIsNoMassChange(t *testing.T) {
+	testenv.Medium(t)
 	for _, versioning := range []string{"", "Enabled"} {
 		r := newRigInThePast(t, 10*time.Second)
 		if versioning != "" {
@@ -47,6 +49,7 @@ func TestRenameIsNoMassChange(t *testing.T) {
 }
 
 func TestRenamesHideNoLoss(t *testing.T) {
+	testenv.Medium(t)
 	for name, lose := range map[string]func(r *rig, key string){
 		"to another bucket": func(r *rig, key string) { r.move(key, "two", key) },
 		"all to one key":    func(r *rig, key string) { r.move(key, "one", "sink") },

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -60,6 +61,7 @@ func TestSharedBytesAreNoHistory(t *testing.T) {
 }
 
 func TestSharingIsMeasuredOnAllPages(t *testing.T) {
+	testenv.Medium(t)
 	r := newRig(t)
 	r.put("one", "kept")
 	copies := &ompb.DeleteKeys{Ref: ref("one")}

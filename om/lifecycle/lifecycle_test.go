@@ -207,6 +207,7 @@ func TestLifecycleAbortsUploads(t *testing.T) {
 // The bucket has more versions than a page. The current version of each key and the newest
 // noncurrent one must stay.
 func TestLifecycleOfManyVersions(t *testing.T) {
+	testenv.Medium(t)
 	f := newFixture(t)
 	f.change(client.BucketChange{Versioning: "Enabled"})
 	var want []string

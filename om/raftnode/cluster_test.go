@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 )
 
@@ -70,6 +71,7 @@ func TestMinorityAnswersNothing(t *testing.T) {
 
 // A follower that is far behind, or was wiped, gets the table instead of the log.
 func TestSnapshotIsInstalled(t *testing.T) {
+	testenv.Medium(t)
 	for _, wiped := range []bool{false, true} {
 		t.Run(fmt.Sprintf("wiped=%t", wiped), func(t *testing.T) {
 			simnet.Run(t, func(t *testing.T) {

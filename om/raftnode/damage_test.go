@@ -27,6 +27,7 @@ var (
 // starts the om. It must refuse to start, or have exactly the state that it had. Use
 // -damage.cases=2000 for a long test.
 func TestDamageIsRefusedOrHarmless(t *testing.T) {
+	testenv.Medium(t)
 	seed := testenv.Seed(t)
 	t.Logf("MINI_OZONE_SEED=%d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))

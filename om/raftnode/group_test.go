@@ -201,6 +201,7 @@ func TestTransferAndRemove(t *testing.T) {
 // Open refuses damaged state with ErrDamaged. QuarantineState moves all of it, and leaves an empty
 // node.
 func TestDamagedStateIsSetAside(t *testing.T) {
+	testenv.Medium(t)
 	for name, harm := range map[string]func(dir string) error{
 		"log gone":   func(dir string) error { return os.RemoveAll(filepath.Join(dir, "log")) },
 		"table gone": func(dir string) error { return os.RemoveAll(filepath.Join(dir, "table")) },
@@ -260,7 +261,7 @@ func TestDamagedStateIsSetAside(t *testing.T) {
 // A missing page of a mapped file is damage and must not end the process. Otherwise this would
 // happen at each start, and the om would never join again. Found by chaos.TestDamageIsRepaired.
 func TestCutFileOfVotesIsDamage(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	cfg := oneConfig(t, t.TempDir())
 	n := openOne(t, cfg)
 	mustPropose(t, n, createVolume("vol"))

@@ -47,7 +47,7 @@ func unpackedHash(t *testing.T, parts ...[]byte) (hash [32]byte, err error) {
 // TestChangesContinueABackup: base and changes give the state of the node, across a new term and a checkpoint. A
 // missing or truncated piece is refused.
 func TestChangesContinueABackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	n, base, index, term := backedUp(t)
 	closeNode(t, n)
 	n = openOne(t, n.cfg)

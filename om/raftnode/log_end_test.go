@@ -45,7 +45,7 @@ func readableEnd(t *testing.T, path string, content []byte) (uint64, error) {
 }
 
 func TestDamageIsDistinguishedFromATornWrite(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.WithoutRace(t)
 	dir := testenv.FastTempDir(t)
 	s, store := testLog(t, dir, smallSegment)
@@ -120,7 +120,7 @@ func TestLogThatLostItsEndIsRefusedAfterAPowerFailure(t *testing.T) {
 }
 
 func TestTruncationIsDistinguishedFromATornWrite(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dir := testenv.FastTempDir(t)
 	s, store := testLog(t, dir, smallSegment)
 	store(3, make([]byte, 40))

@@ -74,6 +74,7 @@ func TestOneSnapshotIsEnough(t *testing.T) {
 
 // TestLogGrowsWithTheTable: a node keeps a log of a quarter of its table's size, also without followers.
 func TestLogGrowsWithTheTable(t *testing.T) {
+	testenv.Medium(t)
 	cfg := oneConfig(t, testenv.FastTempDir(t))
 	cfg.onlyOurCheckpoints()
 	cfg.TrailingLogs, cfg.SegmentBytes = 1, 64<<10

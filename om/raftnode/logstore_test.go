@@ -98,7 +98,7 @@ func spoil(t *testing.T, dir, text string, before int, change func([]byte)) {
 
 // raft may delete records at either end of the log while it is verified. That is not damage.
 func TestScrubBesideCuts(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, end := range []string{"old", "new"} {
 		t.Run(end, func(t *testing.T) {
 			s, store := testLog(t, t.TempDir(), 8<<10)

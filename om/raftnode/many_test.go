@@ -27,7 +27,7 @@ const (
 // crash. Its state is installed in an empty om within 10 s. These limits are for -many.keys=1000000. By
 // default, the test uses fewer keys and allows ten times as long, because the machine may be busy.
 func TestRestartWithManyKeys(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	cfg := oneConfig(t, t.TempDir())
 	d := DefaultConfig()
 	cfg.SegmentBytes, cfg.MemTableSize = d.SegmentBytes, d.MemTableSize

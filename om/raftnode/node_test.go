@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func TestOneNodeServesAtOnceAndKeepsItsState(t *testing.T) {
@@ -31,6 +32,7 @@ func TestOneNodeServesAtOnceAndKeepsItsState(t *testing.T) {
 }
 
 func TestACrashLosesNothingAcknowledged(t *testing.T) {
+	testenv.Medium(t)
 	n := openOne(t, oneConfig(t, t.TempDir()))
 	defer closeNode(t, n)
 	mustPropose(t, n, createVolume("vol"))

@@ -30,6 +30,7 @@ func (c *cluster) move(ids ...string) {
 // members are dialled at their configured ones. The race detector would report raft itself: it reads the id of a member
 // without the lock under which it replaces the address.
 func TestMembersChangeTheirAddresses(t *testing.T) {
+	testenv.Medium(t)
 	testenv.WithoutRace(t)
 	all := []string{"om1", "om2", "om3"}
 	for name, moved := range map[string][]string{"all": all, "two of three": all[1:]} {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -20,6 +21,7 @@ import (
 // TestRecoverFromTheSurvivor: two of three nodes are gone for good. Without Recover the third
 // never leads. With it, it leads alone with all that it had, and the replacements join empty.
 func TestRecoverFromTheSurvivor(t *testing.T) {
+	testenv.Medium(t)
 	simnet.Run(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.propose(initCluster("CID-A"))
@@ -116,6 +118,7 @@ func TestInspectRemovedNode(t *testing.T) {
 // TestRestore restores a node twice from the same export. The second one must not use ids and terms
 // of the first one again.
 func TestRestore(t *testing.T) {
+	testenv.Medium(t)
 	n := openOne(t, oneConfig(t, t.TempDir()))
 	mustPropose(t, n, initCluster("CID-A")) // om makes no backup before that
 	mustPropose(t, n, createVolume("saved"))

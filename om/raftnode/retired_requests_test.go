@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -52,6 +53,7 @@ func TestRetiredRequestHaltsWithoutAChange(t *testing.T) {
 }
 
 func TestJournalLosesARetiredRequestOnceThatIsApplied(t *testing.T) {
+	testenv.Medium(t)
 	for _, req := range retiredRequests() {
 		c, j := withTwoBases(t)
 		n := openOne(t, c)

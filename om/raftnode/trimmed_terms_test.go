@@ -73,6 +73,7 @@ func refusesTestCopy(t *testing.T, om3IsLate bool) {
 
 // A node that diverges keeps its state in another folder, whereas a snapshot would delete the state.
 func TestSnapshotOfAnotherMajorityMakesANodeDiverge(t *testing.T) {
+	testenv.Medium(t)
 	simnet.Run(t, func(t *testing.T) {
 		c, copied := withTestCopy(t, false, func(error) {})
 		c.dirs["om2"], c.dirs["om3"] = copied["om2"], copied["om3"]
@@ -106,6 +107,7 @@ func forgetTerms(t *testing.T, dir string) {
 }
 
 func TestTestCopyWithoutItsTermsIsRefused(t *testing.T) {
+	testenv.Medium(t)
 	simnet.Run(t, func(t *testing.T) {
 		c, copied := withTestCopy(t, false, func(err error) { t.Errorf("a node gives its state up: %v", err) })
 		forgetTerms(t, copied["om3"])
@@ -114,6 +116,7 @@ func TestTestCopyWithoutItsTermsIsRefused(t *testing.T) {
 }
 
 func TestHonestLeaderWithoutItsTermsIsFollowedOnceItHasAMajority(t *testing.T) {
+	testenv.Medium(t)
 	simnet.Run(t, func(t *testing.T) {
 		c, _ := withTestCopy(t, false, func(err error) { t.Errorf("a node gives its state up: %v", err) })
 		c.start("om1", false)

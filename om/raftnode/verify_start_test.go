@@ -63,7 +63,7 @@ func harm(t *testing.T, pattern, how string) {
 
 // The oracle is a start on a copy of the directory, which is what a crash would leave.
 func TestScrubFindsWhatTheNextStartWouldRefuse(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, file := range []string{
 		"om.id", "log/*.wal", "log/wal-meta.db", "log/votes", "snapshot/marker.json", "table/MARKER",
 		"table/MANIFEST", "table/MANIFEST.NOTE", "table/KEYREGISTRY", "table/DISCARD", "table/*.vlog", "table/*.mem",

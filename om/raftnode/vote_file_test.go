@@ -49,7 +49,7 @@ func vote(t *testing.T, dir string) (term uint64, candidate string, err error) {
 // Whichever bit of the log's files flips, an om does not forget its vote. Otherwise it could vote
 // twice in a term, and the term could have two leaders.
 func TestFlippedBitIsNoSecondVote(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dir := voted(t)
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil {

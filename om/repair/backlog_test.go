@@ -4,10 +4,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func TestRebuildWaitsForASpareAndThenAdvances(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaa", rs22, 4)
 	c.repl.cfg.Limit = 1
 	rebuild := func() Backlog { return c.repl.Backlogs(nil)[ompb.WorkRebuild] }
@@ -33,6 +35,7 @@ func TestRebuildWaitsForASpareAndThenAdvances(t *testing.T) {
 }
 
 func TestRoutineConversionIsNoBacklog(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abcdef", 1)
 	c.setScheme(rs22)
 	c.write("THREE")
@@ -49,6 +52,7 @@ func TestRoutineConversionIsNoBacklog(t *testing.T) {
 
 // A failing disk reports that its shards are gone, and then falls silent.
 func TestOrderToASilentDatanodeIsNoProgress(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaa", rs22, 1)
 	clear(c.disks[0].shards)
 	c.elect()
@@ -63,6 +67,7 @@ func TestOrderToASilentDatanodeIsNoProgress(t *testing.T) {
 
 // New machines would allow both a safer spread of the present shards and more parity, but have no space for either.
 func TestOptionalMoveDoesNotMakeAConversionWaitForASpare(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aabb", rs22, 1)
 	for _, machine := range "ccdde" {
 		c.addDisk(string(machine)).capacity = smallReserve

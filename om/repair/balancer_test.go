@@ -59,7 +59,7 @@ func (s *simulation) settle() {
 // balancer brings all of them within the threshold, and then stops. No container has fewer complete
 // replicas in the meantime, which setReplicas and deleteReplica check.
 func TestBalancerConverges(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.WithoutRace(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
@@ -108,6 +108,7 @@ func TestBalancerConverges(t *testing.T) {
 // TestBalancerStartedWithinARound: a round that began before the balancer was started has not
 // looked for containers to move. The balancer must not stop because it found none.
 func TestBalancerStartedWithinARound(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.repl.cfg.BalancerThreshold = 100 // otherwise the balancer starts by itself if a datanode is nearly full
@@ -141,6 +142,7 @@ func (s *simulation) enough() {
 
 // In a cluster that balances by itself, the administrator's stop holds until a datanode is added.
 func TestStoppedBalancerStaysStopped(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abc", 1)
 	c.cfg.AlwaysBalance, c.cfg.Scheme, c.cfg.BalancerMaxBytes = true, "none", 20*blockBytes
 	for range 40 {

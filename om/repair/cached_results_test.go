@@ -139,6 +139,7 @@ func (c *cluster) changeSomething() {
 
 // TestARoundReadsOnlyWhatHasChanged uses the real tables, and full reports that say nothing new.
 func TestARoundReadsOnlyWhatHasChanged(t *testing.T) {
+	testenv.Medium(t)
 	f := newSimulatedFleet(t, 5, 200, ompb.Scheme{})
 	read, all, one := 0, f.loadContainers, f.loadContainer
 	f.loadContainers = func(add func(*ompb.ContainerInfo, func() bool)) error { read += 200; return all(add) }

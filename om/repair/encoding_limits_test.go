@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -13,6 +14,7 @@ import (
 // TestReplacedDisksDoNotCountForAuto: two of four disks were lost, and the recovery of om has preserved a container
 // that was open and empty. It is never fenced, so it keeps its dead members.
 func TestReplacedDisksDoNotCountForAuto(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaa", rs22, 1)
 	c.setScheme("auto")
 	c.log[2] = &ompb.ContainerInfo{Id: 2, State: dnpb.ContainerState_CLOSED, Replication: "THREE", Preserved: true,
@@ -28,6 +30,7 @@ func TestReplacedDisksDoNotCountForAuto(t *testing.T) {
 
 // TestNodesLeaveDuringAConversion: they have no replica, so they can be turned off at once.
 func TestNodesLeaveDuringAConversion(t *testing.T) {
+	testenv.Medium(t)
 	for _, state := range []ompb.NodeState{ompb.InMaintenance, ompb.Decommissioned} {
 		c := newCluster(t, "abcdef", 1)
 		c.write("THREE")
@@ -54,6 +57,7 @@ func TestNodesLeaveDuringAConversion(t *testing.T) {
 
 // TestRestoredObjectsThatShardsLack: an object was deleted after the backup, and before the container was encoded.
 func TestRestoredObjectsThatShardsLack(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdefg", "none", 1)
 	backup := maps.Clone(c.log)
 	c.free(1, 1<<5)
@@ -85,6 +89,7 @@ func TestRestoredObjectsThatShardsLack(t *testing.T) {
 }
 
 func TestAContainerWithALostBlockIsNotEncoded(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abcd", 1)
 	c.repl.missing.recordRepair(c.write("THREE"), nil, []uint64{5})
 	for i := range 3 {
@@ -102,6 +107,7 @@ func TestAContainerWithALostBlockIsNotEncoded(t *testing.T) {
 
 // TestABadSectorAfterTheLossOfAllSpareShards: only one block is lost.
 func TestABadSectorAfterTheLossOfAllSpareShards(t *testing.T) {
+	testenv.Medium(t)
 	for _, returns := range []bool{false, true} {
 		c := encoded(t, "aaaa", rs22, 1)
 		c.setScheme("auto")
@@ -130,6 +136,7 @@ func TestABadSectorAfterTheLossOfAllSpareShards(t *testing.T) {
 // TestRestoredMetadataWithOneOldShard: after the backup, a block was deleted and the container went back to replicas,
 // while one datanode was down. Its shard has more blocks than they have.
 func TestRestoredMetadataWithOneOldShard(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcde", rs22, 1)
 	backup, away := maps.Clone(c.log), c.member(1, 3)
 	away.power(false)
@@ -153,6 +160,7 @@ func TestRestoredMetadataWithOneOldShard(t *testing.T) {
 
 // All writes into the container have failed, so a conversion would write empty shards, which datanodes remove at once.
 func TestShardsWithoutAListedBlockAreNotConvertedForEver(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcde", rs22, 1)
 	c.listed[1], c.log[1].Fenced = 0, true
 	c.setScheme(rs32)
@@ -167,6 +175,7 @@ func TestShardsWithoutAListedBlockAreNotConvertedForEver(t *testing.T) {
 // Before the fence, only an attempt shows that each shard has a piece of another failed write. The pieces stay, and the
 // work goes on as soon as om lists a block.
 func TestOrdersWithoutAResultAreNotRepeated(t *testing.T) {
+	testenv.Medium(t)
 	for name, scheme := range map[string]string{"rebuild": rs22, "encode": rs32, "decode": "none"} {
 		t.Run(name, func(t *testing.T) {
 			c := encoded(t, "abcde", rs22, 1)
@@ -198,6 +207,7 @@ func TestOrdersWithoutAResultAreNotRepeated(t *testing.T) {
 
 // A container that a recovery of om has preserved is never fenced, so its dead members cannot wait for the fence.
 func TestAPreservedEmptyContainerLetsReplacedDisksGo(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaaaa", rs22, 1)
 	c.log[1].Preserved = true
 	replaced := []*disk{c.member(1, 0), c.member(1, 1)}

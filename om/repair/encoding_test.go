@@ -37,6 +37,7 @@ func encoded(t *testing.T, machines, scheme string, containers int) *cluster {
 func (c *cluster) deletions() int { return c.given["delete_shard"] + c.given["delete_container"] }
 
 func TestConversionThereAndBack(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "aaaaaa", 1)
 	for range 10 {
 		c.write("THREE")
@@ -92,6 +93,7 @@ func TestConversionThereAndBack(t *testing.T) {
 
 // TestANewLeaderAtEachStep: nothing is lost, and no finished work is repeated.
 func TestANewLeaderAtEachStep(t *testing.T) {
+	testenv.Medium(t)
 	for ticks := range 60 {
 		c := newCluster(t, "abcdef", uint64(ticks))
 		c.cfg.EncodeAfter = 0
@@ -112,6 +114,7 @@ func TestANewLeaderAtEachStep(t *testing.T) {
 const smallReserve = 8 << 20
 
 func TestWhatAConversionWaitsFor(t *testing.T) {
+	testenv.Medium(t)
 	for _, test := range []struct {
 		name, waits   string
 		cause, relief func(*cluster)
@@ -148,6 +151,7 @@ func TestWhatAConversionWaitsFor(t *testing.T) {
 }
 
 func TestContainersThatStayReplicated(t *testing.T) {
+	testenv.Medium(t)
 	for name, cause := range map[string]func(*cluster){
 		"small":     func(c *cluster) { c.free(1, twelveBlocks&^2) },
 		"preserved": func(c *cluster) { c.log[1].Preserved = true },
@@ -169,6 +173,7 @@ func TestContainersThatStayReplicated(t *testing.T) {
 
 // Three replicas are not as safe as three parity shards, however little a container has.
 func TestASmallContainerGetsMoreParity(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "aaaaaaaaa", 1)
 	c.write("THREE")
 	c.free(1, twelveBlocks&^2)
@@ -181,6 +186,7 @@ func TestASmallContainerGetsMoreParity(t *testing.T) {
 
 // TestContainersOfSeveralBuckets has the rule by which a container's scheme follows from its buckets.
 func TestContainersOfSeveralBuckets(t *testing.T) {
+	testenv.Medium(t)
 	for _, test := range []struct {
 		fallback, container string
 		a, b                schemeSetting
@@ -215,6 +221,7 @@ func TestContainersOfSeveralBuckets(t *testing.T) {
 }
 
 func TestASmallContainerWithOneReplicaGetsThree(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "aaaa", 1)
 	c.free(c.write("ONE"), twelveBlocks&^2)
 	c.setScheme("auto")
@@ -223,6 +230,7 @@ func TestASmallContainerWithOneReplicaGetsThree(t *testing.T) {
 
 // The lookup of a container's buckets is cached for minutes. A bucket that has written since is not among them.
 func TestAChangedBucketIsLookedUpAgain(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abcd", 1)
 	c.choices = map[uint64]schemeSetting{1: {"ONE", ""}, 2: {"ONE", ""}, 3: {"THREE", "none"}}
 	id := c.write("ONE")
@@ -244,6 +252,7 @@ func TestAChangedBucketIsLookedUpAgain(t *testing.T) {
 
 // TestEveryCombinationOfLostShards: each is rebuilt, in place or elsewhere, and nothing else is.
 func TestEveryCombinationOfLostShards(t *testing.T) {
+	testenv.Medium(t)
 	faults := map[string]func(*disk){
 		"dead": func(d *disk) { d.power(false) }, "wiped": (*disk).wipe,
 		"damaged": func(d *disk) { d.c.shard(1, slices.Index(d.c.log[1].Nodes, d.node.Id)).damaged = true },
@@ -272,6 +281,7 @@ func TestEveryCombinationOfLostShards(t *testing.T) {
 }
 
 func TestALostShardWaitsForANewDisk(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaa", rs22, 3)
 	c.setScheme("auto")
 	c.disks[0].power(false)
@@ -294,6 +304,7 @@ func TestALostShardWaitsForANewDisk(t *testing.T) {
 }
 
 func TestANodeReturnsWithOldShards(t *testing.T) {
+	testenv.Medium(t)
 	for _, again := range []bool{false, true} {
 		c := encoded(t, "abcde", rs22, 1)
 		away := c.member(1, 0)
@@ -310,6 +321,7 @@ func TestANodeReturnsWithOldShards(t *testing.T) {
 }
 
 func TestADiskMovesToANewNode(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcd", rs22, 3)
 	c.disks[0].power(false)
 	c.addDisk("e").shards, c.disks[0].shards = c.disks[0].shards, nil
@@ -321,6 +333,7 @@ func TestADiskMovesToANewNode(t *testing.T) {
 }
 
 func TestTooManyShardsAreLost(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdefghi", "rs-5-2-1024k", 1)
 	c.setScheme(rs22)
 	for _, i := range []int{1, 5, 6} {
@@ -353,6 +366,7 @@ func TestTooManyShardsAreLost(t *testing.T) {
 }
 
 func TestAnEmptyContainerNeedsNoShards(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdef", rs42, 2)
 	c.log[2].Fenced = true
 	c.free(1, twelveBlocks)
@@ -374,6 +388,7 @@ func TestAnEmptyContainerNeedsNoShards(t *testing.T) {
 
 // TestAContainerIsEmptiedDuringItsConversion: its new shards are never reported. The next one must not wait for them.
 func TestAContainerIsEmptiedDuringItsConversion(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdef", rs22, 2)
 	c.setScheme(rs42)
 	c.until("the first orders", func() bool { return !c.repl.idle() })
@@ -386,6 +401,7 @@ func TestAContainerIsEmptiedDuringItsConversion(t *testing.T) {
 }
 
 func TestAHealthyContainerCausesNoOrder(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdef", rs42, 2)
 	c.free(1, 0b110)
 	c.elect()
@@ -397,6 +413,7 @@ func TestAHealthyContainerCausesNoOrder(t *testing.T) {
 
 // TestShardsLackDifferentBlocks: more shards are incomplete than may be lost, but each block lacks only one piece.
 func TestShardsLackDifferentBlocks(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdef", rs42, 1)
 	for i := range 3 {
 		c.shard(1, i).blocks &^= 2 << i
@@ -406,6 +423,7 @@ func TestShardsLackDifferentBlocks(t *testing.T) {
 
 // TestASlowWriterCommitsLate: its block is on the datanodes, but om lists it only after a conversion and a rebuild.
 func TestASlowWriterCommitsLate(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abcdefg", 1)
 	c.listed[c.write("THREE")] &^= 2
 	for _, scheme := range []string{rs22, rs42} {
@@ -422,6 +440,7 @@ func TestASlowWriterCommitsLate(t *testing.T) {
 
 // TestNarrowStripesAreWidenedOnce: a disk comes and goes. Without space to spare, nothing is widened or waits.
 func TestNarrowStripesAreWidenedOnce(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaaa", rs32, 3)
 	c.setScheme("auto")
 	flapping := c.addDisk("a")
@@ -446,6 +465,7 @@ func TestNarrowStripesAreWidenedOnce(t *testing.T) {
 
 // TestANewDiskInAFullStore: all disks must get space without a command, or no stripe could be written.
 func TestANewDiskInAFullStore(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaaaa", rs42, 50)
 	size := c.disks[0].used()
 	for _, d := range c.disks {
@@ -460,6 +480,7 @@ func TestANewDiskInAFullStore(t *testing.T) {
 
 // A large disk has space for a replica of every container, but the other disks must share that space.
 func TestALargeDiskInAFullStoreWithCopies(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaa", "none", 2)
 	size := c.disks[0].used()
 	for _, d := range c.disks {
@@ -473,6 +494,7 @@ func TestALargeDiskInAFullStoreWithCopies(t *testing.T) {
 
 // The balancer cannot move containers that lack a replica, so it has to try again when they are complete.
 func TestNewDisksInAFullMirror(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaa", "none", 10)
 	size := c.disks[0].used()
 	for _, d := range c.disks {
@@ -487,6 +509,7 @@ func TestNewDisksInAFullMirror(t *testing.T) {
 }
 
 func TestANewDiskBesideDisksThatOtherProgramsFill(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaa", rs22, 20)
 	size := c.disks[0].used()
 	for _, d := range c.disks {
@@ -509,6 +532,7 @@ func (c *cluster) wantSpaceOn(disks int) {
 
 // TestTheReplacementOfAFullDisk takes all its shards, although that leaves less space than new blocks would need.
 func TestTheReplacementOfAFullDisk(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaa", rs22, 10)
 	c.disks[0].power(false)
 	c.addDisk("a").capacity = c.disks[0].used()
@@ -516,6 +540,7 @@ func TestTheReplacementOfAFullDisk(t *testing.T) {
 }
 
 func TestTheLeastRedundantContainersComeFirst(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcd", rs22, 9)
 	for key := range c.disks[0].shards {
 		c.disks[0].shards[key].damaged = true
@@ -532,6 +557,7 @@ func TestTheLeastRedundantContainersComeFirst(t *testing.T) {
 
 // TestRestoredMetadata: the metadata names replicas or shards that a later conversion has deleted.
 func TestRestoredMetadata(t *testing.T) {
+	testenv.Medium(t)
 	for _, test := range []struct {
 		before, after   string
 		preserved, dead bool
@@ -571,6 +597,7 @@ func TestRestoredMetadata(t *testing.T) {
 }
 
 func TestShardsOfAnUnknownContainerAreKept(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcd", rs22, 1)
 	delete(c.log, 1)
 	c.elect()
@@ -583,6 +610,7 @@ func TestShardsOfAnUnknownContainerAreKept(t *testing.T) {
 }
 
 func TestDecommissioningMovesShards(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdef", rs42, 3)
 	leaver := c.disks[0]
 	c.setState(leaver, ompb.Decommissioning)
@@ -621,6 +649,7 @@ func TestDecommissioningMovesShards(t *testing.T) {
 }
 
 func TestRepairsDoNotWaitForADecommissionedNode(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdefg", rs42, 1)
 	leaver := c.member(1, 0)
 	c.setState(leaver, ompb.Decommissioning)
@@ -635,6 +664,7 @@ func TestRepairsDoNotWaitForADecommissionedNode(t *testing.T) {
 
 // An empty container waits for its fence, because dead members may have a block. A member without any need not.
 func TestAnEmptyContainerHoldsNoDecommissioningUp(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaaaa", rs22, 1)
 	leaver := c.member(1, 2)
 	c.member(1, 0).power(false)
@@ -651,6 +681,7 @@ func TestAnEmptyContainerHoldsNoDecommissioningUp(t *testing.T) {
 }
 
 func TestAutoFollowsTheCluster(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaa", "none", 2)
 	c.setScheme("auto")
 	for _, scheme := range []string{rs22, rs32, rs42} {
@@ -671,6 +702,7 @@ func TestAutoFollowsTheCluster(t *testing.T) {
 
 // Without a spare disk, only a smaller scheme restores the redundancy. That must not take until the usual fence.
 func TestASmallerSchemeAfterTheLossOfAllParity(t *testing.T) {
+	testenv.Medium(t)
 	for _, test := range []struct{ machines, from, to string }{
 		{"aaaaaa", rs42, rs22}, {"abcdef", rs42, rs22}, {"aaaaa", rs32, "none"}, {"aaaaaaa", rs42, rs32},
 	} {
@@ -704,6 +736,7 @@ func TestASmallerSchemeAfterTheLossOfAllParity(t *testing.T) {
 }
 
 func TestASmallerSchemeAfterTheDeletionOfALostObject(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaaaa", rs42, 1)
 	c.shard(1, 2).blocks &^= 2
 	for _, d := range []*disk{c.member(1, 0), c.member(1, 1)} {
@@ -722,6 +755,7 @@ func TestASmallerSchemeAfterTheDeletionOfALostObject(t *testing.T) {
 
 // The shards on a read-only disk count as damaged, but can be read.
 func TestASmallerSchemeDrainsReadOnlyDisks(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaaaaa", rs42, 1)
 	c.setScheme("auto")
 	c.member(1, 0).power(false)
@@ -737,6 +771,7 @@ func TestASmallerSchemeDrainsReadOnlyDisks(t *testing.T) {
 }
 
 func TestAnOutageAloneFencesNothing(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aabbcc", rs42, 1)
 	c.disks[0].power(false)
 	c.disks[1].power(false)
@@ -747,6 +782,7 @@ func TestAnOutageAloneFencesNothing(t *testing.T) {
 }
 
 func TestTheBalancerKeepsReplicasOnDifferentMachines(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abc", "none", 10)
 	size := c.disks[0].used()
 	for _, d := range c.disks {
@@ -768,6 +804,7 @@ func TestTheBalancerKeepsReplicasOnDifferentMachines(t *testing.T) {
 }
 
 func TestMaintenanceLeavesAShardToSpare(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdef", rs42, 1)
 	c.setState(c.disks[0], ompb.EnteringMaintenance)
 	c.until("in maintenance", func() bool { return c.reg.State("dn00") == ompb.InMaintenance })
@@ -788,6 +825,7 @@ func TestMaintenanceLeavesAShardToSpare(t *testing.T) {
 }
 
 func TestShardsSpreadWhenMachinesAreAdded(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "aaabbb", rs42, 4)
 	if r := c.report().Encoding; r.Exposed != 4 {
 		t.Errorf("three shards on each of two machines: %v", r)
@@ -804,7 +842,7 @@ func TestShardsSpreadWhenMachinesAreAdded(t *testing.T) {
 }
 
 func TestTheBalancerMovesShards(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := encoded(t, "abcd", rs22, 20)
 	empty := c.addDisk("a")
 	c.tick()

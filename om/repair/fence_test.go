@@ -5,12 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // TestAnEmptyContainerIsForgotten: but not while a replica may return, which nobody would delete then.
 func TestAnEmptyContainerIsForgotten(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abcd", 1)
 	c.cfg.FenceAfter, c.cfg.Scheme = 10*time.Minute, "none"
 	id, kept := c.write("THREE"), c.write("THREE")
@@ -52,6 +54,7 @@ func TestAnEmptyContainerIsForgotten(t *testing.T) {
 }
 
 func TestShardsOfARetiredContainerAreErased(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcd", rs22, 1)
 	delete(c.log, 1)
 	c.listed[1], c.retired = 0, []uint64{1}
@@ -75,6 +78,7 @@ func (c *cluster) writeEmpty() uint64 {
 }
 
 func TestAnEmptyContainerKeepsNoDeadDatanode(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abcd", 1)
 	c.cfg.FenceAfter, c.cfg.Scheme = 24*time.Hour, "none"
 	id, kept := c.writeEmpty(), c.write("THREE")
@@ -91,6 +95,7 @@ func TestAnEmptyContainerKeepsNoDeadDatanode(t *testing.T) {
 }
 
 func TestAnEmptyContainerWaitsOnlyForDatanodesThatMayReturn(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abcde", 1)
 	c.cfg.FenceAfter, c.cfg.Scheme = 24*time.Hour, "none"
 	id := c.writeEmpty()

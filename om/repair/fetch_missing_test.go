@@ -4,11 +4,13 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func TestFailedSearchForMissingBlocksIsRepeated(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abc", 1)
 	backup := &commonpb.Node{Id: ompb.BackupNode}
 	scans := 0

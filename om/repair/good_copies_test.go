@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -50,6 +51,7 @@ func cleanReplicas(t *testing.T) *cluster {
 
 // A replica lacks a block that the others have. It does not count from the first moment until its repair.
 func TestIncompleteReplicaDoesNotCount(t *testing.T) {
+	testenv.Medium(t)
 	for name, event := range map[string]func(*cluster){
 		"a failed write":           func(c *cluster) { c.repl.ReportFailedWrite(1) },
 		"a new leader":             (*cluster).elect,
@@ -69,6 +71,7 @@ func TestIncompleteReplicaDoesNotCount(t *testing.T) {
 
 // All replicas lack a block. When one has regained the block, the other two still agree with each other.
 func TestCopiesOfAnIncompleteReplicaDoNotCount(t *testing.T) {
+	testenv.Medium(t)
 	c := cleanReplicas(t)
 	first, second, third := c.member(1, 0), c.member(1, 1), c.member(1, 2)
 	for _, d := range []*disk{first, second, third} {
@@ -85,6 +88,7 @@ func TestCopiesOfAnIncompleteReplicaDoNotCount(t *testing.T) {
 }
 
 func TestReplicaWithABadBlockDoesNotCount(t *testing.T) {
+	testenv.Medium(t)
 	c := cleanReplicas(t)
 	c.repl.ReportBadBlock(c.member(1, 0).node.Id, &commonpb.BlockID{Container: 1, Local: 1})
 	waiting := c.goodCopies()
@@ -101,6 +105,7 @@ func TestReplicaWithABadBlockDoesNotCount(t *testing.T) {
 }
 
 func TestCopiesStayGoodAfterDeletions(t *testing.T) {
+	testenv.Medium(t)
 	c := cleanReplicas(t)
 	c.listed[1] &^= 2
 	c.member(1, 0).replicas[1].blocks &^= 2
@@ -110,6 +115,7 @@ func TestCopiesStayGoodAfterDeletions(t *testing.T) {
 }
 
 func TestOpenContainerWithTooFewMembers(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abc", 1)
 	info := c.log[c.write("THREE")]
 	info.State, info.Nodes = dnpb.ContainerState_OPEN, info.Nodes[:2]
@@ -121,6 +127,7 @@ func TestOpenContainerWithTooFewMembers(t *testing.T) {
 }
 
 func TestManyBadBlocksAreAllRemembered(t *testing.T) {
+	testenv.Medium(t)
 	c := cleanReplicas(t)
 	at := replicaKey{1, c.member(1, 0).node.Id}
 	for local := range uint64(5000) {
@@ -135,6 +142,7 @@ func TestManyBadBlocksAreAllRemembered(t *testing.T) {
 }
 
 func TestRebuildWaitsForBadBlocks(t *testing.T) {
+	testenv.Medium(t)
 	c := cleanReplicas(t)
 	node := c.member(1, 0).node.Id
 	c.repl.ReportCompared(node, true)
@@ -148,6 +156,7 @@ func TestRebuildWaitsForBadBlocks(t *testing.T) {
 }
 
 func TestCopiesCountAgainSoonAfterALostBlockIsPurged(t *testing.T) {
+	testenv.Medium(t)
 	c := cleanReplicas(t)
 	for i := range 3 {
 		c.member(1, i).replicas[1].blocks &^= 2

@@ -4,12 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/raftnode/nodetest"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // TestDeletedBucketKeepsItsScheme: otherwise its past versions would be converted to the scheme of other buckets.
 func TestDeletedBucketKeepsItsScheme(t *testing.T) {
+	testenv.Medium(t)
 	node, ref := nodetest.Open(t), &ompb.BucketRef{Bucket: "archive"}
 	for _, req := range []*ompb.Request{
 		{Op: &ompb.Request_InitCluster{InitCluster: &ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}}},

@@ -4,12 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 )
 
 // TestReplacedWhileFreedBlocksWait: the blocks of an encoded container are freed, and datanodes keep them for the grace
 // period. No rebuild copies them, so the lost shard stays lost. That must not look like a rebuild that goes on.
 func TestReplacedWhileFreedBlocksWait(t *testing.T) {
+	testenv.Medium(t)
 	c := encoded(t, "abcdef", rs42, 1)
 	lost := c.member(1, 0)
 	lost.power(false)
@@ -29,6 +31,7 @@ func TestReplacedWhileFreedBlocksWait(t *testing.T) {
 
 // TestCompleteStatus: the first round of a leader comes before the reports of the datanodes.
 func TestCompleteStatus(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abc", 1)
 	c.write("THREE")
 	if err := c.repl.round(t.Context(), c.now); err != nil {
@@ -56,6 +59,7 @@ func TestCompleteStatus(t *testing.T) {
 
 // A store that has just grown must not be called healthy on the strength of the round before.
 func TestCompleteStatusAfterGrowth(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "aaa", 1)
 	c.write("THREE")
 	c.pass(time.Minute)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -12,6 +13,7 @@ import (
 
 // After several failed repairs, a replica is made on another datanode. If there is none, the repairs go on.
 func TestRepairsGoOnWithoutASpareDatanode(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abc", 1)
 	id := c.write("THREE")
 	d := c.member(id, 0)
@@ -28,6 +30,7 @@ func TestRepairsGoOnWithoutASpareDatanode(t *testing.T) {
 
 // A datanode reports a bad block once, so a report must not be lost while the repair of other blocks is ordered.
 func TestBadBlockReportedDuringARound(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "abc", 1)
 	id := c.write("THREE")
 	c.tick()

@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/repair/planner"
@@ -19,6 +20,7 @@ import (
 // A copy to a slow disk takes long. It is given up only if its datanode makes no progress, not after a
 // fixed time.
 func TestCopiesWithProgressAreNotLate(t *testing.T) {
+	testenv.Medium(t)
 	now := time.Unix(1_700_000_000, 0)
 	clock := func() time.Time { return now }
 	cfg := DefaultConfig()
@@ -51,6 +53,7 @@ func TestCopiesWithProgressAreNotLate(t *testing.T) {
 
 // "ozone backup wait" succeeds when no check is left. One without an answer has not shown that all blocks are there.
 func TestCheckWithoutAnAnswerIsRepeated(t *testing.T) {
+	testenv.Medium(t)
 	cfg := DefaultConfig()
 	view := fleet.NewView(fleet.DefaultConfig(), time.Now)
 	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
@@ -66,6 +69,7 @@ func TestCheckWithoutAnAnswerIsRepeated(t *testing.T) {
 
 // A damaged block is in the datanode's index, so a comparison of lists succeeds.
 func TestAComparisonDoesNotAcquitLostBlocks(t *testing.T) {
+	testenv.Medium(t)
 	cfg := DefaultConfig()
 	view := fleet.NewView(fleet.DefaultConfig(), time.Now)
 	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
@@ -80,6 +84,7 @@ func TestAComparisonDoesNotAcquitLostBlocks(t *testing.T) {
 
 // Every member is ordered to fetch from the backup, also one whose own piece of the lost block is intact.
 func TestAnIntactShardDoesNotAcquitLostBlocks(t *testing.T) {
+	testenv.Medium(t)
 	cfg := DefaultConfig()
 	view := fleet.NewView(fleet.DefaultConfig(), time.Now)
 	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
@@ -103,6 +108,7 @@ func TestAnIntactShardDoesNotAcquitLostBlocks(t *testing.T) {
 }
 
 func TestOnlyNewsShortenTheDelayAfterALoss(t *testing.T) {
+	testenv.Medium(t)
 	cfg, at := DefaultConfig(), replicaKey{1, "dn1"}
 	for name, test := range map[string]struct {
 		event   func(*running)
@@ -126,6 +132,7 @@ func TestOnlyNewsShortenTheDelayAfterALoss(t *testing.T) {
 }
 
 func TestHealedBlocksAreNotMissingWhileTheirLogAwaitsSpace(t *testing.T) {
+	testenv.Medium(t)
 	cfg := DefaultConfig()
 	for _, readable := range []bool{false, true} {
 		view := fleet.NewView(fleet.DefaultConfig(), time.Now)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -11,6 +12,7 @@ import (
 )
 
 func TestWhichContainersAreDueForFencing(t *testing.T) {
+	testenv.Medium(t)
 	const closed = dnpb.ContainerState_CLOSED
 	s := &survey{Manager: &Manager{cfg: &Config{FenceAfter: time.Hour}}, earliest: time.Unix(0, 0).Add(time.Hour)}
 	for name, info := range map[string]*ompb.ContainerInfo{
@@ -27,6 +29,7 @@ func TestWhichContainersAreDueForFencing(t *testing.T) {
 }
 
 func TestMaintenanceNeedsAnotherReplicaInService(t *testing.T) {
+	testenv.Medium(t)
 	const closed = dnpb.ContainerState_CLOSED
 	m := &Manager{cfg: &Config{MaintenanceMinimum: 1}}
 	for name, change := range map[string]func(*evaluation.Replica){
@@ -49,6 +52,7 @@ func TestMaintenanceNeedsAnotherReplicaInService(t *testing.T) {
 }
 
 func TestDatanodeThatRegistersDuringARoundIsNotDead(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "", 1)
 	s := c.repl.survey(c.now, nil)
 	c.addDisk("a")
@@ -64,6 +68,7 @@ func TestDatanodeThatRegistersDuringARoundIsNotDead(t *testing.T) {
 
 // A single machine that was off for a day cannot confirm its clock for more than an hour.
 func TestUnconfirmedClockDelaysNoConversion(t *testing.T) {
+	testenv.Medium(t)
 	c := newCluster(t, "", 1)
 	c.addDisk("a")
 	info := c.log[c.write("ONE")]

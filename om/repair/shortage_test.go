@@ -4,11 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // The age of a shortage grows from round to round, although each round ends without an error.
 func TestLongestShortage(t *testing.T) {
+	testenv.Medium(t)
 	f := newSimulatedFleet(t, 3, 10, ompb.Scheme{})
 	type visit = func(*ompb.ContainerInfo, func() bool)
 	withBlocks := func(each visit) visit {

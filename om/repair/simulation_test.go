@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/ids"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
@@ -445,6 +446,7 @@ func (s *simulation) converged() string {
 // TestReplicationConverges: whatever happens to datanodes, the Manager loses no container, and in
 // the end each container has all its replicas.
 func TestReplicationConverges(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.audit.skip = false
@@ -478,6 +480,7 @@ func TestReplicationConverges(t *testing.T) {
 // TestNobodyWaitsForBlocksOfNobody: if om lists no block of a container, it keeps no datanode from
 // leaving, whatever the state and the blocks of its replicas.
 func TestNobodyWaitsForBlocksOfNobody(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.calm = true
@@ -516,6 +519,7 @@ func TestNobodyWaitsForBlocksOfNobody(t *testing.T) {
 
 // A container with only orphans has lost a member. It needs no further replica, which would never be complete.
 func TestOrphansAreNotCopied(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.calm = true
@@ -539,6 +543,7 @@ func TestOrphansAreNotCopied(t *testing.T) {
 // yet. So the only replica that has them must not be rebuilt without the blocks that cannot be read
 // now.
 func TestBlocksThatMayBeCommitted(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.calm, s.log = true, map[uint64]*ompb.ContainerInfo{1: {Id: 1, State: dnpb.ContainerState_CLOSED, Replication: "ONE",
@@ -563,6 +568,7 @@ func TestBlocksThatMayBeCommitted(t *testing.T) {
 // TestDecommissionedWithinARound: a datanode gets its first container, and then is decommissioned,
 // after a round has read the containers. This round must not conclude that the datanode has none.
 func TestDecommissionedWithinARound(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.log = map[uint64]*ompb.ContainerInfo{}
@@ -587,6 +593,7 @@ func TestDecommissionedWithinARound(t *testing.T) {
 // TestUselessRepairIsNotRepeated: a replica with only orphaned, unreadable blocks has nothing for
 // the others, so they get no repeated orders to copy from it.
 func TestUselessRepairIsNotRepeated(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.calm, s.log = true, map[uint64]*ompb.ContainerInfo{1: {Id: 1, State: dnpb.ContainerState_CLOSED, Replication: "THREE",
@@ -614,6 +621,7 @@ func TestUselessRepairIsNotRepeated(t *testing.T) {
 // TestDisksMoveToNewNodes: a datanode returns with a new id. Its replicas become members of the replica
 // sets. They are not deleted as surplus while the old id does not look dead yet.
 func TestDisksMoveToNewNodes(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.calm, s.repl.cfg.DeleteGrace = true, 0

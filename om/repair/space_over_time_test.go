@@ -5,10 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func TestOnlyAnUrgentRepairTakesTheLastSpace(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	c := encoded(t, "aaaaaa", rs22, 60)
 	c.fillTo(80)
@@ -24,6 +26,7 @@ func TestOnlyAnUrgentRepairTakesTheLastSpace(t *testing.T) {
 
 // After the removal of a disk, the data need more space on the others than there is.
 func TestANarrowerSchemeLeavesSpaceForUploads(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for machines, schemes := range map[string][2]string{"aaaa": {rs22, "none"}, "aaaaa": {rs32, rs22}} {
 		c := encoded(t, machines, schemes[0], 40)
@@ -46,6 +49,7 @@ func TestANarrowerSchemeLeavesSpaceForUploads(t *testing.T) {
 
 // The old replicas or shards stay for some minutes, so converting all containers at once would fill the disks.
 func TestAConversionThatSavesSpaceLeavesEnoughForUploads(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for machines, schemes := range map[string][2]string{"abc": {"none", rs22}, "aaaa": {rs22, rs32}} {
 		for _, percent := range []uint64{80, 88} {
@@ -64,6 +68,7 @@ func TestAConversionThatSavesSpaceLeavesEnoughForUploads(t *testing.T) {
 }
 
 func TestTheRemovalOfADiskLeavesSpaceForUploads(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, scheme := range []string{"none", rs22} {
 		for _, works := range []bool{true, false} {
@@ -85,6 +90,7 @@ func TestTheRemovalOfADiskLeavesSpaceForUploads(t *testing.T) {
 }
 
 func TestAReplacementTakesAllDataOfANearlyFullDisk(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, works := range []bool{true, false} {
 		c := encoded(t, "aaaa", rs22, 60)
@@ -116,6 +122,7 @@ func (c *cluster) peakDuring(span time.Duration) (percent uint64) {
 }
 
 func TestAConversionThatWaitsForOneFullMachineIsReported(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	c := encoded(t, "aaaabb", rs42, 10)
 	for _, d := range c.disks[4:] {
@@ -133,6 +140,7 @@ func TestAConversionThatWaitsForOneFullMachineIsReported(t *testing.T) {
 }
 
 func TestANewLeaderFinishesAConversionNearTheLimit(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	c := encoded(t, "aaaa", rs22, 1)
 	c.fillTo(22)
@@ -145,6 +153,7 @@ func TestANewLeaderFinishesAConversionNearTheLimit(t *testing.T) {
 }
 
 func TestSingleCopiesOnAFullDiskDoNotWaitForDeletions(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	c := newCluster(t, "a", 1)
 	c.cfg.DeleteGrace = 5 * time.Minute

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
@@ -23,6 +24,7 @@ func withSurplusReplica(t *testing.T, scheme string) (*cluster, *disk) {
 // A block that rots changes no digest. So the members still agree with the surplus replica, which has the only copy of
 // the block that can be read.
 func TestSurplusReplicaStaysUntilBadBlocksAreRepaired(t *testing.T) {
+	testenv.Medium(t)
 	for _, scheme := range []string{"none", rs22} {
 		t.Run(scheme, func(t *testing.T) {
 			c, surplus := withSurplusReplica(t, scheme)
@@ -44,6 +46,7 @@ func TestSurplusReplicaStaysUntilBadBlocksAreRepaired(t *testing.T) {
 }
 
 func TestSurplusReplicaStaysUntilLostBlocksAreFreed(t *testing.T) {
+	testenv.Medium(t)
 	const firstBlock = blockSet(1 << 1)
 	c, surplus := withSurplusReplica(t, "none")
 	for _, d := range c.disks {
@@ -63,6 +66,7 @@ func TestSurplusReplicaStaysUntilLostBlocksAreFreed(t *testing.T) {
 
 // The datanode is away when the deletion is ordered, and returns after the members have lost a block.
 func TestPendingDeletionIsWithdrawnAfterALoss(t *testing.T) {
+	testenv.Medium(t)
 	const firstBlock = blockSet(1 << 1)
 	c, surplus := withSurplusReplica(t, "none")
 	c.until("the order to delete", func() bool { return c.repl.running.has(replicaKey{1, surplus.node.Id}) })
@@ -78,6 +82,7 @@ func TestPendingDeletionIsWithdrawnAfterALoss(t *testing.T) {
 }
 
 func TestSurplusReplicaLeavesAFullDiskEarly(t *testing.T) {
+	testenv.Medium(t)
 	c, surplus := withSurplusReplica(t, "none")
 	c.repl.cfg.DeleteGrace = time.Hour
 	c.pass(10 * time.Minute)

@@ -6,12 +6,14 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // TestPlanForALeavingNode: the plan has a copy of each container with objects that the datanode has, also of
 // those that would have to wait for others. It orders nothing.
 func TestPlanForALeavingNode(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.calm = true

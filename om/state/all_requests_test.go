@@ -20,6 +20,7 @@ import (
 // callers. The model does not predict which requests om accepts. It applies what om has acknowledged, and after each
 // step the store must show exactly that.
 func TestAllRequests(t *testing.T) {
+	testenv.Medium(t)
 	testenv.WithoutRace(t)
 	const trials = 150
 	first := testenv.Seed(t)

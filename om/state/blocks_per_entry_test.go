@@ -7,6 +7,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -53,6 +54,7 @@ func TestBlocksPerEntry(t *testing.T) {
 
 // TestEventsInOneEntryAreBounded: every deletion can cause an event for every target.
 func TestEventsInOneEntryAreBounded(t *testing.T) {
+	testenv.Medium(t)
 	for _, versioning := range []string{"", enabled, suspended} {
 		m := testMachine(t)
 		if versioning != "" {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -276,6 +277,7 @@ func TestWritesDuringABurstOfDeletions(t *testing.T) {
 
 // The application updates other records and deletes old ones, before and after one request has deleted a folder.
 func TestRoutineWorkAfterABurstOfDeletions(t *testing.T) {
+	testenv.Medium(t)
 	for _, before := range []int{0, 1, 4} {
 		for _, interval := range []time.Duration{400 * time.Millisecond, 3 * time.Second, 20 * time.Second} {
 			t.Run(fmt.Sprint(before, "/", interval), func(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 // states. At random moments, every state that must be kept is read, and its blocks must have a reference. In
 // the end everything expires, and the tables must be those of a store without history.
 func TestModelOfThePast(t *testing.T) {
+	testenv.Medium(t)
 	testenv.WithoutRace(t)
 	repeatable(t)
 	rapid.Check(t, func(rt *rapid.T) {

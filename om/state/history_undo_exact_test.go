@@ -436,7 +436,7 @@ func TestUndoOfOneUsersAppends(t *testing.T) {
 
 // A rename puts 512 appended parts into one body row, each with the name of its user.
 func TestAppendsOfAUserWithALongName(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	m, user := undoMachine(t), strings.Repeat("u", maxName)
 	sum := &ompb.Checksum{
 		Algorithm: strings.Repeat("a", maxAlgorithm), Type: strings.Repeat("t", maxAlgorithm), Value: strings.Repeat("v", maxDigest),

@@ -183,7 +183,7 @@ func TestPastOfALockFile(t *testing.T) {
 // TestListingOfThePastSkipsALimitedNumberOfKeys: the next page continues without leaving anything out, also if the
 // last skipped key has the name of its folder.
 func TestListingOfThePastSkipsALimitedNumberOfKeys(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	m := undoMachine(t)
 	m.put("bkt", "dir/old", 1)
 	at := m.thisState()

@@ -17,6 +17,7 @@ import (
 // TestNoAnswerIsTooLargeToKeep: answers are stored for retries, and errors quote the request. A row
 // that is too large would stop every om, and again at each replay.
 func TestNoAnswerIsTooLargeToKeep(t *testing.T) {
+	testenv.Medium(t)
 	m := testMachine(t)
 	long := strings.Repeat("\u00e9\x01", 600<<10)
 	for i, req := range []*ompb.Request{
@@ -158,7 +159,7 @@ func largestEncryption() *ompb.Encryption {
 // TestMovesInOneEntryAreBounded: a copy is a short request, but writes a row for each block of its
 // source. An entry that needs more memory than om has would end it at each start.
 func TestMovesInOneEntryAreBounded(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.WithoutRace(t)
 	m := testMachine(t)
 	var blocks []*commonpb.Block

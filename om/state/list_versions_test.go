@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"pgregory.net/rapid"
 )
@@ -157,6 +158,7 @@ func TestListVersionsWhileDeleting(t *testing.T) {
 // TestListVersionsSeeks: the cost of a page depends on the number of its entries, not on the keys
 // with its common prefixes or before its start.
 func TestListVersionsSeeks(t *testing.T) {
+	testenv.Medium(t)
 	m := testMachine(t)
 	m.must(setVersions("bkt", enabled))
 	tx := m.db.Update()

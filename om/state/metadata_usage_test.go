@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -51,6 +52,7 @@ func (m *machine) untilRefused(most int, request func(n int) *ompb.Request) int 
 }
 
 func TestQuotaBoundsMetadata(t *testing.T) {
+	testenv.Medium(t)
 	m := quotaMachine(t)
 	id := m.must(createUpload("bkt", longKey(-1))).GetUpload().UploadId
 	m.must(part("bkt", longKey(-1), id, 1, md5Hex(), block(2000, 1)))
@@ -101,6 +103,7 @@ func TestMetadataFromBeforeAnUpgradeIsNotSubtracted(t *testing.T) {
 }
 
 func TestNoQuotaRefusesFewerGrantsOrTags(t *testing.T) {
+	testenv.Medium(t)
 	setACL := func(acl *ompb.ACL) *ompb.Request {
 		req := ompb.New(&ompb.SetKeyACL{Ref: ref("bkt"), Key: "tiny", Acl: acl})
 		req.AccessKey = "AKIA1" // so that the version keeps its former ACL

@@ -383,6 +383,7 @@ func divert(t *testing.T, path string) (written func() []byte) {
 // TestFailedSyncOfTheManifest: a change of the manifest is in the file, although its sync has failed. So the next Open
 // needs the table that the change lists.
 func TestFailedSyncOfTheManifest(t *testing.T) {
+	testenv.Medium(t)
 	testenv.NeedPatch(t, Patched())
 	synctest.Test(t, func(t *testing.T) {
 		dir, rows := layered(t)

@@ -13,6 +13,7 @@ import (
 
 // The rows are more than a memtable, so a new log is created and a table has to wait.
 func TestCommitsLiveOnBallastUntilThereIsSpace(t *testing.T) {
+	testenv.Medium(t)
 	testenv.NeedPatch(t, Patched())
 	disk := t.TempDir()
 	testenv.MountTmpfs(t, disk, "320m")

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func openForGaps(t testing.TB) *DB {
@@ -24,6 +26,7 @@ func openForGaps(t testing.TB) *DB {
 
 // A few tombstones make a gap here. Views of all ages must still find the rows and values of their own state.
 func TestGapsHideNoRow(t *testing.T) {
+	testenv.Medium(t)
 	for _, walk := range []walkLimits{{seekAfter: 1, minGap: 1}, {seekAfter: 2, minGap: 3}, {seekAfter: 32, minGap: 1}} {
 		t.Run(fmt.Sprint(walk), func(t *testing.T) { gapsHideNoRow(t, walk) })
 	}

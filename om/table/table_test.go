@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -348,6 +349,7 @@ func TestViewKeepsItsVersions(t *testing.T) {
 }
 
 func TestExportImportReplace(t *testing.T) {
+	testenv.Medium(t)
 	parent := t.TempDir()
 	dir, fresh := filepath.Join(parent, "db"), filepath.Join(parent, "new")
 	source := open(t, filepath.Join(parent, "source"))

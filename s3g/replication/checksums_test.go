@@ -13,7 +13,7 @@ import (
 
 // TestChecksumsOfUploadsArrive: the copy of a multipart object has the checksum of its original.
 func TestChecksumsOfUploadsArrive(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	uploads := map[string]minio.PutObjectOptions{
 		"CRC32 of the parts":   {Checksum: minio.ChecksumCRC32},

@@ -114,7 +114,7 @@ func (s *site) changeSet(versions bool) {
 // TestUndoArrives: an undo brings back versions with old dates, and the same ones are current at the target, whether
 // the change set had arrived there or not.
 func TestUndoArrives(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ source, copies, late bool }{
 		"versions":                 {true, true, false},
@@ -154,6 +154,7 @@ func TestUndoArrives(t *testing.T) {
 // TestClockIsSetBack: versions that follow one from the future are current at the target too, whether they were
 // written before the rule or after it.
 func TestClockIsSetBack(t *testing.T) {
+	testenv.Medium(t)
 	atBoth(t, func(t *testing.T, to *site) {
 		from, setClock := withClock(t, skew)
 		from.create(true)
@@ -187,6 +188,7 @@ func TestClockIsSetBack(t *testing.T) {
 // TestSitesWithDifferentClocks: if two sites take turns, the last change of a key is current at both, also that of the
 // site whose clock is behind. If both write at once, they end with the same versions, ordered by date.
 func TestSitesWithDifferentClocks(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for name, versions := range map[string]bool{"versions": true, "objects": false} {
 		t.Run(name, func(t *testing.T) {
@@ -243,6 +245,7 @@ func TestSitesWithDifferentClocks(t *testing.T) {
 
 // The changes of a version that wait together are sent as one, which must not lose the deletion.
 func TestChangeAndDeletionThatWaitTogether(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for name, versions := range map[string]bool{"versions": true, "objects": false} {
 		t.Run(name, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/standalone"
@@ -22,6 +23,7 @@ import (
 
 // Only what the server trusts counts: the caller of Register does not know the authority in either case.
 func TestServerTestsANewTarget(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	to := ozone(t).create(true)
 	private := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(must(url.Parse(to.url))(t)))
@@ -50,6 +52,7 @@ func TestServerTestsANewTarget(t *testing.T) {
 }
 
 func TestNewTargetMustAcceptLocksAndEncryption(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	plain := ozone(t, ozonetest.Set("mini.s3g.kms.static", "false")).create(false)
 	address := client.TargetAddress{URL: plain.url, Bucket: bucket, AccessKey: rootKey, Secret: rootSecret}

@@ -32,7 +32,7 @@ func openOzone(t testing.TB) *site { return ozone(t, ozonetest.Set("ozone.securi
 // TestBothSitesEndEqual replicates existing and new objects of every kind, and then changes of them, while the first
 // response to each change is lost. A rename makes an older version the current one.
 func TestBothSitesEndEqual(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	secure := func(t testing.TB) *site { return ozone(t) }
 	for name, c := range map[string]struct {
@@ -106,6 +106,7 @@ func TestVersionsFromBeforeVersioning(t *testing.T) {
 
 // TestTwoDirections: each site gets the changes of the other, also those of copies, and sends nothing back.
 func TestTwoDirections(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for name, versions := range map[string]bool{"versions": true, "objects": false} {
 		t.Run(name, func(t *testing.T) {
@@ -136,6 +137,7 @@ func TestTwoDirections(t *testing.T) {
 
 // TestImportThenReplicate: nothing is copied twice, and an id from one site works at the other.
 func TestImportThenReplicate(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	from, to := ozone(t).create(true), ozone(t)
 	id := from.put("key", "first")
@@ -157,7 +159,7 @@ func TestImportThenReplicate(t *testing.T) {
 // TestOutage: while the target is away nothing fails, the status says why, and a restart loses nothing. The files of
 // the store do not contain the secret of the target.
 func TestOutage(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	from, to := ozone(t, ozonetest.DataDir(dir)).create(true), ozone(t).create(true)
@@ -190,6 +192,7 @@ func TestOutage(t *testing.T) {
 
 // TestFailuresDelayNothingElse: what cannot be sent as it is has the status FAILED, and is not at the target.
 func TestFailuresDelayNothingElse(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	from, to := ozone(t).create(true), openOzone(t).create(true)
 	l := linkTo(to)
@@ -433,6 +436,7 @@ func TestTargetWithObjectsOfItsOwn(t *testing.T) {
 // TestResyncReplacesNothingNewer changes copies at the target in ways that leave their size as it is. The others must
 // count as equal, whatever their ETags are.
 func TestResyncReplacesNothingNewer(t *testing.T) {
+	testenv.Medium(t)
 	atBoth(t, func(t *testing.T, to *site) {
 		from, sse := ozone(t).create(false), minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()}
 		target := from.replicateTo(to.create(true).url)
@@ -491,6 +495,7 @@ func TestResyncKeepsLegalHolds(t *testing.T) {
 
 // TestCopyRevivesNothing lets a site scan its copies while the deletion of one of them has not arrived.
 func TestCopyRevivesNothing(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a, b := ozone(t).create(true), ozone(t).create(true)
 	l := linkTo(b)
@@ -543,6 +548,7 @@ func TestTargetKeepsItsVersions(t *testing.T) {
 }
 
 func TestThirdSiteIsNotUpToDateWithoutReplicas(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a, b, c := ozone(t).create(true), ozone(t).create(true), ozone(t).create(true)
 	b.replicateTo(c.url)
@@ -561,6 +567,7 @@ func TestThirdSiteIsNotUpToDateWithoutReplicas(t *testing.T) {
 
 // TestSecondDirectionSendsNoReplicas adds it while a newer object has not arrived. What was imported is sent, though.
 func TestSecondDirectionSendsNoReplicas(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a, b := ozone(t).create(false), ozone(t).create(false)
 	l := linkTo(b)

@@ -4,10 +4,13 @@ import (
 	"testing"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // An attacker lets a forged object reach the target, and then deletes it here with a request that is not replicated.
 func TestExactUndoSendsTheDeletionsThatATargetHasMissed(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ source, copies bool }{
 		"versions": {true, true}, "objects": {false, false}, "current versions": {true, false},

@@ -36,7 +36,7 @@ func (s *site) wantVerdict(want string) {
 }
 
 func TestVerifyAcceptsTrueCopies(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	stores := map[string]func(testing.TB) *site{"MinIO": realMinIO, "ozone": func(t testing.TB) *site { return ozone(t) }}
 	for name, start := range stores {
@@ -57,6 +57,7 @@ func TestVerifyAcceptsTrueCopies(t *testing.T) {
 }
 
 func TestVerifyFindsWhatNoQueueShows(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, versions := range []bool{true, false} {
 		t.Run(fmt.Sprint("versions=", versions), func(t *testing.T) {
@@ -120,6 +121,7 @@ func TestVerifyAcceptsWhatHasExpiredHere(t *testing.T) {
 }
 
 func TestVerifyAcceptsAppendsAndCopies(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	from, to := ozone(t).create(false), ozone(t).create(false)
 	from.replicateTo(to.url)
@@ -144,7 +146,7 @@ func TestVerifyAcceptsAppendsAndCopies(t *testing.T) {
 }
 
 func TestVerifyComparesContentIfETagsDiffer(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	encrypted := minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()}
 	imported := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{ReplicationRequest: true,
@@ -209,6 +211,7 @@ func TestVerifyAppliesTheTagsOfLifecycleRules(t *testing.T) {
 }
 
 func TestVerifyAdvisesNoDeletionOfKeptCopies(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, versions := range []bool{true, false} {
 		t.Run(fmt.Sprint("versions=", versions), func(t *testing.T) {
@@ -230,6 +233,7 @@ func TestVerifyAdvisesNoDeletionOfKeptCopies(t *testing.T) {
 
 // The target keeps its metadata, so it still answers HEAD with the right ETag.
 func TestLostContentIsFoundAndSentAgain(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, versions := range []bool{true, false} {
 		t.Run(fmt.Sprint("versions=", versions), func(t *testing.T) {

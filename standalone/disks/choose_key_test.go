@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // validKey returns the content of a key file. Different digits give different keys.
@@ -39,6 +41,7 @@ func shelfWithKey(t *testing.T, name string) (s *shelf, old, next string) {
 }
 
 func TestKeyIsChangedOnSomeDisks(t *testing.T) {
+	testenv.Medium(t)
 	for _, name := range []string{AdminKey, SecretKey, SSEKey} {
 		for _, some := range [][]int{{1}, {1, 2}} {
 			t.Run(fmt.Sprint(name, len(some)), func(t *testing.T) {

@@ -10,12 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Any two of six disks are lost while the server is off, without any warning.
 func TestAnyTwoDisksMayBeLost(t *testing.T) {
+	testenv.Medium(t)
 	s := newShelf(t, 6)
 	for a := 1; a <= 6; a++ {
 		for b := a + 1; b <= 6; b++ {
@@ -33,6 +35,7 @@ func TestAnyTwoDisksMayBeLost(t *testing.T) {
 
 // The power fails when one copy has the next record, and another a part of it.
 func TestCopiesDifferInTheLastRecord(t *testing.T) {
+	testenv.Medium(t)
 	for name, disks := range map[string][]int{"with it": {1, 2}, "without it": {2, 3}, "all": {1, 2, 3}} {
 		t.Run(name, func(t *testing.T) {
 			s := newShelf(t, 3)

@@ -99,6 +99,7 @@ func TestTooFewDisksAreNamed(t *testing.T) {
 
 // A change of the members is interrupted at each step. The store starts afterwards, with all records.
 func TestInterruptedAdd(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for calls, done := 0, false; !done; calls++ {
 		s := emptyShelf(t, 2)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
@@ -34,6 +35,7 @@ func shelfWithDiskOfAClone(t *testing.T, startsOfClone int) (s *shelf, clone str
 }
 
 func TestDiskOfACloneDoesNotOutvoteTheOriginal(t *testing.T) {
+	testenv.Medium(t)
 	for _, startsOfClone := range []int{1, 5} { // the original has one more start too
 		t.Run(fmt.Sprint(startsOfClone), func(t *testing.T) {
 			s, clone := shelfWithDiskOfAClone(t, startsOfClone)
@@ -115,6 +117,7 @@ func TestSwapWithAnAddedDiskIsNoCopy(t *testing.T) {
 }
 
 func TestDisksFromARehearsedGrowthDoNotOutvoteTheOriginal(t *testing.T) {
+	testenv.Medium(t)
 	s, rehearsal := newShelf(t, 2), emptyShelf(t, 2)
 	s.stop()
 	s.must(os.CopyFS(rehearsal.path(1), os.DirFS(s.path(1))), os.CopyFS(rehearsal.path(2), os.DirFS(s.path(2))))

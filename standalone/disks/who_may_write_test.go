@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // world is the labels of all disks, and the server if one runs. Disks are named a, b, c and so on.
@@ -191,6 +193,7 @@ func (s *search) add(w world, a consensus, history string) {
 var deeper = flag.Int("deeper", 0, "further changes in each history of TestWhoMayWrite; each takes much longer")
 
 func TestWhoMayWrite(t *testing.T) {
+	testenv.Medium(t)
 	for _, c := range []struct {
 		members, spare, depth int
 	}{{2, 0, 5}, {3, 0, 2}, {4, 0, 2}, {5, 0, 1}, {2, 1, 3}, {3, 1, 2}} {
@@ -204,6 +207,7 @@ func TestWhoMayWrite(t *testing.T) {
 
 // The search finds the flaw of each simpler rule.
 func TestSimplerRulesFail(t *testing.T) {
+	testenv.Medium(t)
 	for name, c := range map[string]struct {
 		search
 		members int

@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func TestTableComparesStoresOfTheSameKindRoundByRound(t *testing.T) {
+	testenv.Medium(t)
 	stores := []*store{
 		{title: "a", startTime: time.Second}, {title: "b", startTime: 240 * time.Millisecond},
 		{title: "c", inContainers: true}, {title: "d", inContainers: true},

@@ -6,11 +6,14 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // The shell starts a grandchild only after the measurement has begun. The grandchild fills a buffer of 64 MiB, and
 // holds the buffer for as long as nobody reads its output.
 func TestMeasurementCountsADescendantThatStartsLate(t *testing.T) {
+	testenv.Medium(t)
 	shell := exec.CommandContext(t.Context(), "sh", "-c", "read start; (dd if=/dev/urandom bs=64M count=1; :); :")
 	input, inputErr := shell.StdinPipe()
 	output, outputErr := shell.StdoutPipe()

@@ -279,7 +279,7 @@ func TestUnnamedChangesAreNotRepeated(t *testing.T) {
 }
 
 func TestBudgetAndContextBoundTheRetries(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, code := range []ozerr.Code{ozerr.Unavailable, ozerr.NotLeader} {
 		om := startOM(t, failing(code, ""))

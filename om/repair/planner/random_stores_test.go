@@ -17,6 +17,7 @@ import (
 // TestRandomStores checks the promises about space in docs/reference/promises.md. The figures in this file are those of
 // that page. store.round and store.settle check that work ends, and that it does not end uploads unless it is urgent.
 func TestRandomStores(t *testing.T) {
+	testenv.Medium(t)
 	seed := testenv.Seed(t)
 	for i := range testenv.Cases(1000) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {

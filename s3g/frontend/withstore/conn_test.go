@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -120,6 +121,7 @@ func TestAmbiguousLengthCloses(t *testing.T) {
 // Small objects are sent in one write with their headers. All of them must arrive, whatever fits
 // into the buffers of net/http, and whether the connection stays open or not.
 func TestSmallObjects(t *testing.T) {
+	testenv.Medium(t)
 	s := listening(t, func(*s3g.Config) {})
 	url := "http://" + s.HTTPAddr()
 	ask(t, "PUT", url+"/bucket", "")

@@ -221,6 +221,7 @@ func randomKind(random *rand.Rand) visitorKind {
 const largestWelcomeCrowd = crowdConnections * 3 / 4 // the share of one user
 
 func TestHonestCrowds(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	s := newCrowdSite(t)
 	random := testenv.Rand(t)
@@ -230,7 +231,7 @@ func TestHonestCrowds(t *testing.T) {
 }
 
 func TestManyHonestCrowds(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s := newCrowdSite(t)
 	random := testenv.Rand(t)
 	for range 12 {
@@ -241,6 +242,7 @@ func TestManyHonestCrowds(t *testing.T) {
 }
 
 func TestNewcomersDoNotCutPublicDownloads(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	s := newCrowdSite(t)
 	answered := make(chan struct{})

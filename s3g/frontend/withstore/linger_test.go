@@ -12,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
@@ -22,6 +23,7 @@ import (
 // A client that reads only after it has sent everything gets the error for a large upload,
 // whether the connection closes afterwards or not.
 func TestRefusedUploadCanBeRead(t *testing.T) {
+	testenv.Medium(t)
 	s := listening(t, func(*s3g.Config) {})
 	ask(t, "PUT", "http://"+s.HTTPAddr()+"/bucket", "")
 	const size = 20 << 20

@@ -19,6 +19,7 @@ import (
 // A flood of large documents waits for memory, also if they are read before their signature is known. Small requests
 // are served meanwhile, and in the end every document gets its answer.
 func TestLargeDocumentsWaitAndLeaveMemoryForSmallRequests(t *testing.T) {
+	testenv.Medium(t)
 	const flood, size = 20, 200_000
 	for _, head := range []string{"POST /bucket?delete HTTP/1.1\r\nContent-MD5: 1B2M2Y8AsgTpgAmY7PhCfg==",
 		"POST / HTTP/1.1\r\nContent-Type: application/x-www-form-urlencoded"} {
@@ -123,6 +124,7 @@ func TestConnectionsWithoutRequests(t *testing.T) {
 
 // Requests that exceed a limit are refused quickly, with an S3 error.
 func TestAbusiveRequests(t *testing.T) {
+	testenv.Medium(t)
 	s := listening(t, func(*s3g.Config) {})
 	url := "http://" + s.HTTPAddr()
 	ask(t, "PUT", url+"/bucket", "")

@@ -80,6 +80,7 @@ func TestStalledUnreadBody(t *testing.T) {
 
 // A client that does not read the response is disconnected, but not one that reads slowly.
 func TestStalledReader(t *testing.T) {
+	testenv.Medium(t)
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.StallTimeout = "127.0.0.1:0", "127.0.0.1:0", 2*time.Second
 	s, err := s3g.Open(cfg, newStore(t), zerolog.Nop())
@@ -131,7 +132,7 @@ func TestRefusedBodyIsNotAwaited(t *testing.T) {
 // Clients that send headers or bodies very slowly are disconnected, and other clients are served
 // meanwhile.
 func TestSlowLoris(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s := listening(t, func(c *s3g.Config) {
 		c.ReadHeaderTimeout, c.StallTimeout = 2*time.Second, 2*time.Second
 	})

@@ -207,6 +207,7 @@ func TestTLSConfig(t *testing.T) {
 
 // Over TLS too, in both versions of HTTP, clients that stop reading or sending are disconnected.
 func TestStalledTLS(t *testing.T) {
+	testenv.Medium(t)
 	store := newStore(t)
 	patient := serve(t, store, func(*s3g.Config) {})
 	ask(t, "PUT", patient+"/bucket", "")

@@ -8,12 +8,14 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // A copy has the checksum of its original, whatever the algorithm, also if it was uploaded in parts.
 func TestEveryChecksumIsKept(t *testing.T) {
+	testenv.Medium(t)
 	s, ctx := newStores(t), t.Context()
 	s.makeBucket("bkt", false)
 	send := func(e s3client.Endpoint, r s3client.Request) http.Header {

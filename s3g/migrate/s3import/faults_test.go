@@ -34,7 +34,7 @@ func (s *stores) putInParts(key, content string) {
 // TestNoRefusalPassesForASuccess lets the stores refuse each kind of request about objects in turn. The import then
 // fails or is complete, and never deletes a copy of what the source still has.
 func TestNoRefusalPassesForASuccess(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s := newStores(t)
 	s.makeBucket("bkt", false)
 	put(t, s.from, "bkt", "stays", "x", minio.PutObjectOptions{})
@@ -166,6 +166,7 @@ func TestInterruptedImportLeavesVersioningSuspended(t *testing.T) {
 
 // A listing may hide a version, so only the answer that the version does not exist permits a deletion.
 func TestCopyStaysUntilTheSourceDeniesItsOriginal(t *testing.T) {
+	testenv.Medium(t)
 	s := newStores(t)
 	s.makeBucket("bkt", true)
 	old, err := s.from.Client.PutObject(t.Context(), "bkt", "k", strings.NewReader("x"), 1, minio.PutObjectOptions{})

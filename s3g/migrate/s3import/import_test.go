@@ -26,6 +26,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
@@ -231,6 +232,7 @@ func TestObjects(t *testing.T) {
 
 // Versions and delete markers keep their order, even if some are added between two imports.
 func TestVersions(t *testing.T) {
+	testenv.Medium(t)
 	s := newStores(t)
 	s.makeBucket("docs", true)
 	remove := func(key string) {
@@ -263,6 +265,7 @@ func TestVersions(t *testing.T) {
 
 // Multipart objects keep their parts, and therefore their ETags.
 func TestMultipart(t *testing.T) {
+	testenv.Medium(t)
 	s := newStores(t)
 	s.makeBucket("big", false)
 	content := random(11<<20 + 1)
@@ -299,6 +302,7 @@ func TestMultipart(t *testing.T) {
 
 // Part numbers need not be consecutive. Such objects keep their content and ETags too.
 func TestPartNumbersWithGaps(t *testing.T) {
+	testenv.Medium(t)
 	s := newStores(t)
 	s.makeBucket("big", false)
 	content := random(8 << 20)
@@ -514,6 +518,7 @@ func proxy(t *testing.T, store string, refuse func(w http.ResponseWriter, r *htt
 // If the source closes a connection, the import retries. If the source stays unavailable, the
 // import ends with an error, and the next one copies the rest.
 func TestSourceFails(t *testing.T) {
+	testenv.Medium(t)
 	s := newStores(t)
 	s.makeBucket("bkt", false)
 	const objects = 40
@@ -622,6 +627,7 @@ func TestChangesDuringTheImport(t *testing.T) {
 
 // Keys that listings hide, as MinIO's do with x/y while x exists, are copied from a list.
 func TestHiddenKeys(t *testing.T) {
+	testenv.Medium(t)
 	s := newStores(t)
 	s.makeBucket("bkt", false)
 	for _, key := range []string{"x", "x/y", "z"} {
@@ -716,6 +722,7 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 
 // What the source no longer has is always listed, and removed only on request. What clients have written stays.
 func TestRemovals(t *testing.T) {
+	testenv.Medium(t)
 	s, ctx := newStores(t), t.Context()
 	for _, bucket := range []string{"bkt", "gone", "used"} {
 		s.makeBucket(bucket, false)

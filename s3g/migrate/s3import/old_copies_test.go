@@ -11,6 +11,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
@@ -19,6 +20,7 @@ import (
 
 // A bucket is removed and created again without versions. None of its copies may stay readable as an older version.
 func TestBucketLosesItsVersions(t *testing.T) {
+	testenv.Medium(t)
 	s, ctx := newStores(t), t.Context()
 	s.makeBucket("other", false)
 	s.makeBucket("bkt", true)
@@ -60,6 +62,7 @@ func TestBucketLosesItsVersions(t *testing.T) {
 
 // No client has written the delete marker that a lifecycle rule puts over a copy.
 func TestExpiredCopy(t *testing.T) {
+	testenv.Medium(t)
 	s, ctx := newStores(t), t.Context()
 	s.options.To.URL = ozonetest.Start(t, ozonetest.Set("ozone.lifecycle.debug.day", "20ms")).Endpoint()
 	s.to = clientOf(t, s.options.To)
@@ -112,6 +115,7 @@ func TestNameIsReused(t *testing.T) {
 
 // The objects of a fork look like copies, but a client has made it. That holds even if the source gets its name.
 func TestForkIsKept(t *testing.T) {
+	testenv.Medium(t)
 	s := newStores(t)
 	s.makeBucket("bkt", false)
 	put(t, s.from, "bkt", "k", "x", minio.PutObjectOptions{})
@@ -142,6 +146,7 @@ func TestForkIsKept(t *testing.T) {
 
 // A client replaces a null version just before the import deletes it. Its object is empty, like the copy and the marker.
 func TestWriteBeforeDeletion(t *testing.T) {
+	testenv.Medium(t)
 	for _, marker := range []bool{true, false} {
 		s, ctx := newStores(t), t.Context()
 		s.makeBucket("bkt", true)

@@ -87,7 +87,7 @@ func incident(e *endpoint) {
 // The audit log answers what an access key has done. Administrative changes are recorded with the default settings of
 // "ozone server", and no record is lost if a webhook fails.
 func TestAuditLog(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	changes := []string{"add-service-account AccessKeyId=leaked", `"access_key":"leaked" export-iam`, `"access_key":"leaked" iam:CreateUser intruder`,
 		`"access_key":"leaked" intruder consoleAdmin`, "PutBucketVersioning"}
 	others := []string{`"access_key":"leaked" GetObject one/b`, `"access_key":"leaked" two/copy one/a/x`, `"access_key":"leaked" two/first two/second`}
@@ -164,7 +164,7 @@ func TestDefaultAuditLogHasAllAdministration(t *testing.T) {
 
 // The last use of a key outlasts the gateway. The keys of root end when root gets another name.
 func TestKeysOfRootAcrossRestarts(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	store := standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure()))
 	used := func(e *endpoint, key string, want bool) {
 		t.Helper()

@@ -107,6 +107,7 @@ func randomRequests(d dice, bucket string, ids []string) []probe {
 // After random requests of users with random Denies, each version that has changed or vanished, each new version, tag
 // and grant, and each new access key needs a permission that the user has. Only the store is examined.
 func TestEffectsHaveDecisions(t *testing.T) {
+	testenv.Medium(t)
 	const moved = "11111111-e182-4548-85e3-82a9697130cd"
 	e, d, seen := newEndpoint(t), dice{rand.New(rand.NewPCG(3, 4))}, map[string]int{}
 	zipped := func(all *api.IAM) string {

@@ -87,7 +87,7 @@ func TestExportOfAWSLanguage(t *testing.T) {
 
 // Users among the resources limit the right to create access keys, in the documented policy and with MinIO's action.
 func TestKeysForOneself(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	page, err := os.ReadFile("../../../docs/guides/minio.md")
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 
 // An access key with an expiry or a policy cannot get its user credentials without this limit.
 func TestAccessKeysKeepTheirLimits(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"
 	h, err := s3g.Handler(cfg, standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure())), zerolog.Nop())

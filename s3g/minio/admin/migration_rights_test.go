@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
@@ -40,6 +41,7 @@ func (s *store) importUsers(e *api.IAM, query string) api.ImportResult {
 
 // Whatever takes the rights of a key away on MinIO does so here, in a first import and in a repeated one.
 func TestImportGivesNoMoreRights(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	s := newStore(t, "root")
 	ofKey := func(edit func(*api.Key)) func(*api.IAM, string) {

@@ -494,7 +494,7 @@ func compareAllWays(t *testing.T, created, imported, again []policySet, export s
 // Random policies of users, groups, access keys and buckets allow nothing that a real MinIO has refused, and less
 // only for the documented reasons. Each set takes one of the three ways.
 func TestDecidesLikeMinIO(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.WithoutRace(t)
 	sets := randomSets()
 	there := recorded(t, sets)
@@ -514,7 +514,7 @@ func TestDecidesLikeMinIO(t *testing.T) {
 // The recorded answers are those of MinIO. Each set takes all three ways, and then goes back to MinIO.
 func TestRealMinIODecides(t *testing.T) {
 	testenv.WithoutRace(t)
-	testenv.Slow(t)
+	testenv.Long(t)
 	sets := randomSets()
 	ask := func(export string) (*endpoint, string) {
 		minio, lines := startMinIO(t), ""

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // randomPolicyOf returns a bucket policy about some users, with all ways to name them.
@@ -23,6 +25,7 @@ func randomPolicyOf(random *rand.Rand, users []string) string {
 }
 
 func TestReadingAndStoringAPolicyChangesNoDecision(t *testing.T) {
+	testenv.Medium(t)
 	e := newEndpoint(t).fill()
 	random := rand.New(rand.NewPCG(1, 2))
 	names := []string{"a", "b", "c", "d"}
@@ -84,6 +87,7 @@ func TestTrustPolicyShowsADeletedUserByItsID(t *testing.T) {
 }
 
 func TestLargestPolicyCanBeStoredAgain(t *testing.T) {
+	testenv.Medium(t)
 	for _, change := range []string{"DeleteUser", "UpdateUser&NewUserName=" + strings.Repeat("x", 64)} {
 		e := newEndpoint(t).fill()
 		e.must("POST /?Action=CreateUser&UserName=a", "")

@@ -87,7 +87,7 @@ func TestSecurityTable(t *testing.T) {
 // Users with some permissions of IAM cannot extend them with features that only MinIO has: additional keys for
 // the root credentials, and disabled groups.
 func TestDelegatesStayDelegates(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"
@@ -192,7 +192,7 @@ func TestReadersOfKeys(t *testing.T) {
 
 // MinIO's names of actions in policies allow and deny requests to MinIO's API.
 func TestActionsOfMinIO(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure = true
@@ -297,7 +297,7 @@ func ask(h http.Handler, s conformance.Signer, method, url, body string) *httpte
 
 // "mc admin user svcacct ls" crashes if a key has no expiry. Keys without a policy show that of their user.
 func TestKeysInResponses(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"

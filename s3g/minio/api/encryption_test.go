@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/secure-io/sio-go"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func TestCipher(t *testing.T) {
+	testenv.Medium(t)
 	for _, text := range []string{"", `{"a":1}`, string(bytes.Repeat([]byte("x"), 3*sio.BufSize+1))} {
 		sealed, err := Encrypt("secret", []byte(text))
 		if err != nil {
@@ -35,6 +38,7 @@ func TestCipher(t *testing.T) {
 
 // The documents were created by MinIO's client, which chooses the algorithm by its processor.
 func TestRecordedDocuments(t *testing.T) {
+	testenv.Medium(t)
 	for _, name := range []string{"aes", "chacha"} {
 		sealed, err := os.ReadFile("testdata/" + name)
 		if err != nil {

@@ -8,11 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 // A pipe can be read only once.
 func TestBackupCommandsTakeKeysFromAPipe(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	key, repository := "piped:"+strings.Repeat("A", 43)+"=", t.TempDir()
 	store := ozonetest.Start(t, ozonetest.Set("ozone.s3g.sse.keys", key))

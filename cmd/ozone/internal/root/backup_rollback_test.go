@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 func TestRestoreWarnsIfAnOldDiskHasContinuedTheBackup(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const password = "-Dmini.backup.password=a-long-password-for-tests"
 	current, old, repository := t.TempDir(), t.TempDir()+"/old", t.TempDir()

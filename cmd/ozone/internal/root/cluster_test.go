@@ -83,6 +83,7 @@ func TestTouchWithoutCreating(t *testing.T) {
 
 // TestShellOnACluster checks that the shell and S3 can read what the shell has written.
 func TestShellOnACluster(t *testing.T) {
+	testenv.Medium(t)
 	store := ozonetest.Start(t, ozonetest.Set("ozone.scm.block.size", "4MB"))
 	om := store.OMAddress()
 	body := make([]byte, 9<<20+123)
@@ -225,7 +226,7 @@ type containerFields struct {
 
 // TestFreonOnACluster runs every generator.
 func TestFreonOnACluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	store := ozonetest.Start(t)
 	om := store.OMAddress()
 	s3 := []string{"-e", store.Endpoint()}
@@ -359,6 +360,7 @@ func TestSilentOM(t *testing.T) {
 
 // TestDebugOnACluster shows a key as datanode and om have stored it.
 func TestDebugOnACluster(t *testing.T) {
+	testenv.Medium(t)
 	dir := t.TempDir()
 	store := ozonetest.Start(t, ozonetest.DataDir(dir))
 	om, file, backups := store.OMAddress(), filepath.Join(t.TempDir(), "in"), t.TempDir()

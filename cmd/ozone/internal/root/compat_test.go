@@ -13,7 +13,7 @@ import (
 
 // Commands of Apache Ozone and of MinIO's client work, or their errors have commands that exist.
 func TestFamiliarCommands(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	run := func(t *testing.T, program string, store *ozonetest.Cluster, first ...string) {
 		compattest.Run(t, program, store, func(work string, args []string) compattest.Result {
 			vars := []string{"HOME=" + work, "OZONE-SITE.XML_ozone.om.address=" + store.OMAddress()}

@@ -12,7 +12,7 @@ import (
 
 // om's TestTakingRightsAwayNeverFails has the rule. This test checks that om recognizes what the gateway sends.
 func TestRightsAreTakenFromAFullRecordWithoutABudget(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	change := func(words string, more ...string) (string, bool) {

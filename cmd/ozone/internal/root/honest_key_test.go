@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // The store cannot tell a thief from the application, so whatever the key has done to buckets and objects stays.
 func TestHonestKey(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	app, since := a.loot[0], sinceNow()

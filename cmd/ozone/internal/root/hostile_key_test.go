@@ -27,7 +27,7 @@ import (
 // The oracle is S3 itself: none of the thief's credentials works, nobody reads more than before, and no new right or
 // setting is left.
 func TestHostileKey(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	first := testenv.Seed(t)
 	for seed := first; seed < first+3; seed++ {

@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/miniovolume"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 func TestImportFolderInOpenMode(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	dir := miniovolume.Unpack(t, miniovolume.Older)
 	to := ozonetest.Start(t).Endpoint()

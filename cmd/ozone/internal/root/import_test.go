@@ -13,12 +13,14 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
 // TestImport copies a bucket from another store and reports what is missing.
 func TestImport(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	from, to := ozonetest.Start(t), ozonetest.Start(t)
 	source, err := minio.New(strings.TrimPrefix(from.Endpoint(), "http://"), &minio.Options{Creds: credentials.NewStaticV4("theirs", "any", "")})
@@ -71,6 +73,7 @@ func TestImport(t *testing.T) {
 
 // An import that has copied a change set also copies its undo, although the objects that come back are older.
 func TestImportNoticesAnUndo(t *testing.T) {
+	testenv.Medium(t)
 	from, to, ctx := ozonetest.Start(t), ozonetest.Start(t), t.Context()
 	source, copied := s3Client(t, from.Endpoint(), "theirs", "any"), s3Client(t, to.Endpoint(), "theirs", "any")
 	must := func(_ any, err error) {
@@ -122,6 +125,7 @@ func TestImportNoticesAnUndo(t *testing.T) {
 
 // The mistakes of a first attempt have errors that say what to do.
 func TestImportMistakes(t *testing.T) {
+	testenv.Medium(t)
 	address, _ := hook(t)
 	from := ozonetest.Start(t, targets(address))
 	fillMinIO(t, from.Endpoint())

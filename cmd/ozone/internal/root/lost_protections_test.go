@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -21,6 +22,7 @@ func (a *attack) status() advice.Status {
 }
 
 func TestStatusNamesEndedKeysOfRoot(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "root")
 	for _, key := range []string{"one", "two", "unknown"} {
@@ -35,6 +37,7 @@ func TestStatusNamesEndedKeysOfRoot(t *testing.T) {
 }
 
 func TestForgetHTTPS(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "root")
 	if err := iam.NewDirectory(standalone.ClientOf(a.store), time.Now).ExpectHTTPS(t.Context(), true); err != nil {

@@ -31,7 +31,7 @@ import (
 // judge describes both stores. It shares no code with the import: it reads all bytes with AWS's SDK, and signs in
 // with every key that there ever was. The source is a Mini Ozone, and also a MinIO if that program is installed.
 func TestMoveRandomChanges(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.WithoutRace(t) // TestMove runs the same import
 	start := func(t *testing.T) string {
 		return ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", moveRoot), ozonetest.Set("mini.s3g.root.secret.key", moveSecret),
@@ -77,7 +77,7 @@ func TestMoveRandomChanges(t *testing.T) {
 // After each round of random changes, the import of MinIO's folder gives the same store as the import of the running
 // server, and also the keys that MinIO's listings hide.
 func TestMoveRandomChangesFromFolder(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.WithoutRace(t)
 	dir := t.TempDir()
 	c := newChanger(t, startMinIOIn(t, dir, "MINIO_COMPRESSION_ENABLE=on", "MINIO_COMPRESSION_MIME_TYPES=text/*"))

@@ -23,6 +23,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/notification"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/minio/mc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
@@ -233,6 +234,7 @@ func checkPrometheus(t *testing.T, endpoint string) {
 
 // A store that responds like MinIO is moved with everything. Its admin API serves files in the form of MinIO.
 func TestMove(t *testing.T) {
+	testenv.Medium(t)
 	address, _ := hook(t)
 	store := ozonetest.Start(t, targets(address))
 	fillMinIO(t, store.Endpoint())

@@ -15,6 +15,7 @@ import (
 // TestRootRepairsTheMetadataOfAnotherUser: an administrator restores and recovers metadata as root. Everything in the
 // directory belongs to its owner, because om runs as that user.
 func TestRootRepairsTheMetadataOfAnotherUser(t *testing.T) {
+	testenv.Medium(t)
 	testenv.NeedRoot(t)
 	backups := filepath.Join(t.TempDir(), "backups")
 	t.Run("backup", func(t *testing.T) { must(t, ozonetest.Start(t).OMAddress(), "admin", "om", "backup", backups) })

@@ -47,6 +47,7 @@ func (a *attack) setStatusOfDave(status string) {
 }
 
 func TestOnePersonIsLockedOut(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for way, lockOut := range map[string]func(a *attack, since string){
 		"disable": func(a *attack, _ string) { a.setStatusOfDave("disabled") },
@@ -141,7 +142,7 @@ func TestUserNameCannotPoseAsAnEmailAddress(t *testing.T) {
 // The requests are those of the console's pages for the sign-in, the undo and the overview.
 func TestConsoleAndStatusNameThePerson(t *testing.T) {
 	t.Parallel()
-	testenv.Slow(t)
+	testenv.Long(t)
 	a := newAttack(t, 1, "consoleAdmin")
 	role := a.createRoleForAll("staff", "/")
 	provider := strings.TrimPrefix(a.provider.URL, "http://")

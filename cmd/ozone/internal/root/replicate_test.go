@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
@@ -85,6 +86,7 @@ func (s *drillSite) versions() (all []string) {
 
 // TestFailOverAndBack runs the commands of the drill in docs/guides/replication.md.
 func TestFailOverAndBack(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	page, err := os.ReadFile("../../../../docs/guides/replication.md")
 	if err != nil {

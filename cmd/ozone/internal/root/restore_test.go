@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 // TestRestoreBesideALeader: a restore is needless while the cluster of the backup has a leader. The leader of another
 // cluster, such as the one that oms with empty disks have formed, says nothing about it.
 func TestRestoreBesideALeader(t *testing.T) {
+	testenv.Medium(t)
 	own, other := ozonetest.Start(t).OMAddress(), ozonetest.Start(t).OMAddress()
 	dir := t.TempDir()
 	backups, om := filepath.Join(dir, "backups"), filepath.Join(dir, "om")
@@ -33,6 +35,7 @@ func TestRestoreBesideALeader(t *testing.T) {
 
 // TestRecoverShowsTheDate: an operator can judge the age of the metadata before the recovery is confirmed.
 func TestRecoverShowsTheDate(t *testing.T) {
+	testenv.Medium(t)
 	before, store := time.Now().Truncate(time.Second), ozonetest.Start(t).OMAddress()
 	backups, om := t.TempDir(), t.TempDir()
 	must(t, store, "admin", "om", "backup", backups)

@@ -43,7 +43,6 @@ func (a *attack) runPrinted(output string) {
 
 func (a *attack) aws(args []string) {
 	a.Helper()
-	testenv.Slow(a)
 	testenv.Need(a, "aws")
 	cmd := exec.CommandContext(a.Context(), "aws", append([]string{"--endpoint-url", a.store.Endpoint()}, args...)...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME"), "AWS_CONFIG_FILE=" + os.DevNull,

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // fillWithAccessKeys creates ever smaller access keys of the user app, until not one more byte fits.
@@ -41,6 +42,7 @@ func (a *attack) wantLockedOut(s signer) {
 }
 
 func TestThiefWithAFullRecordCanBeDisabled(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	last := a.fillWithAccessKeys(a.loot[0])
@@ -50,6 +52,7 @@ func TestThiefWithAFullRecordCanBeDisabled(t *testing.T) {
 }
 
 func TestThiefWithAFullRecordCanBeRevoked(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	since := sinceNow()
@@ -61,6 +64,7 @@ func TestThiefWithAFullRecordCanBeRevoked(t *testing.T) {
 
 // Build 1cb95526 let a document grow to om's limit. Such a document must not protect the thief's other users.
 func TestRevokeGoesOnAfterARefusal(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	thief := a.loot[0]
@@ -88,6 +92,7 @@ func TestRevokeGoesOnAfterARefusal(t *testing.T) {
 
 // The line separator does not count for the size of a policy, and grows when a revocation encodes the policy anew.
 func TestRoleWithAPaddedTrustPolicyCanBeRevoked(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	since := sinceNow()

@@ -10,6 +10,7 @@ import (
 )
 
 func TestRevokeKeepsTheSnapshotsThatTheThiefHasDeleted(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "consoleAdmin")
 	thief, w, since := a.loot[0], a.operator(), sinceNow()
@@ -32,6 +33,7 @@ func TestRevokeKeepsTheSnapshotsThatTheThiefHasDeleted(t *testing.T) {
 }
 
 func TestRevokeKeepsTheForksOfTheThief(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "consoleAdmin")
 	w, since := a.operator(), sinceNow()
@@ -51,6 +53,7 @@ func TestRevokeKeepsTheForksOfTheThief(t *testing.T) {
 
 // A small quota evicts history, and a single copy is lost with its disk.
 func TestRevokeListsQuotaAndRedundancy(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "consoleAdmin")
 	thief := a.loot[0]
@@ -88,6 +91,7 @@ func TestStolenKeyCannotTurnTheScheduleAgainstSnapshots(t *testing.T) {
 }
 
 func TestRevokeListsUnfinishedUploads(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	a.operator().enableLocks("alice")
@@ -101,6 +105,7 @@ func TestRevokeListsUnfinishedUploads(t *testing.T) {
 }
 
 func TestRevokeNamesCopiesAndWhatAnUndoCanReopen(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	a.need(a.send(a.root, "PUT /letters", ""))
@@ -156,6 +161,7 @@ func TestNewPasswordAfterARevocationRevivesNoKey(t *testing.T) {
 }
 
 func TestRevokeNamesWhatWasOpenedBeforeItsTime(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "consoleAdmin")
 	thief, w, since := a.loot[0], a.operator(), sinceNow()
@@ -167,6 +173,7 @@ func TestRevokeNamesWhatWasOpenedBeforeItsTime(t *testing.T) {
 }
 
 func TestRevokeOfABackdoorNamesItsCreator(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "consoleAdmin")
 	thief, since := a.loot[0], sinceNow()
@@ -176,6 +183,7 @@ func TestRevokeOfABackdoorNamesItsCreator(t *testing.T) {
 }
 
 func TestRevokeNamesTheAdminKeyAsTheSourceOfASecret(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	since := sinceNow()

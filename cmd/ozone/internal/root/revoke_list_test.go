@@ -5,11 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func deny(elements string) string { return strings.Replace(allow(elements), "Allow", "Deny", 1) }
 
 func TestRevokeRemovesADenialBeforeTheCommandsThatItBlocks(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	thief, since := a.loot[0], sinceNow()
@@ -22,6 +25,7 @@ func TestRevokeRemovesADenialBeforeTheCommandsThatItBlocks(t *testing.T) {
 }
 
 func TestRevokeRestoresTheDenialsOfDeletedGroupsAndPolicies(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	iam := func(s signer, action string, parameters ...string) { a.need(a.query(s, "iam", action, parameters...)) }
@@ -48,6 +52,7 @@ func TestRevokeRestoresTheDenialsOfDeletedGroupsAndPolicies(t *testing.T) {
 }
 
 func TestRevokeListsAllTags(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	a.need(a.send(a.root, "PUT /letters", ""))
@@ -61,6 +66,7 @@ func TestRevokeListsAllTags(t *testing.T) {
 }
 
 func TestRevokePrintsNoValueThatTheAWSCLIExpands(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	a.createRoleForAll("ci", "/")
@@ -105,6 +111,7 @@ func TestRevokedSessionsStayEnded(t *testing.T) {
 }
 
 func TestRevokeListsAPolicyThatDiffersInAnyByte(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	policy := allow(`"Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"`)
@@ -124,6 +131,7 @@ func TestRevokeListsAPolicyThatDiffersInAnyByte(t *testing.T) {
 }
 
 func TestRevokeNamesThePublicBucketsInWhichTheKeyHasWritten(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	for _, bucket := range []string{"appended", "uncovered", "reduced", "untouched"} {
@@ -167,6 +175,7 @@ func TestRestoredTrustPolicyAdmitsNoNamesake(t *testing.T) {
 }
 
 func TestRevokeRestoresSwappedNames(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	since := sinceNow()
@@ -180,6 +189,7 @@ func TestRevokeRestoresSwappedNames(t *testing.T) {
 }
 
 func TestRevokeBringsBackUsersRolesAndProviders(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	iam := func(s signer, action string, parameters ...string) string {

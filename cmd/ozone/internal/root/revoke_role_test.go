@@ -3,9 +3,12 @@ package root
 import (
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func TestRevokeOfAStolenRoleSession(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, action := range []string{"AssumeRole", "AssumeRoleWithWebIdentity"} {
 		t.Run(action, func(t *testing.T) {
@@ -39,6 +42,7 @@ func (a *attack) assume(s signer, role string) signer {
 }
 
 func TestRevokeOfARoleSparesTheLocksOfTheKeyThatBeganItsSession(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "consoleAdmin")
 	app, w := a.loot[0], a.operator()
@@ -53,6 +57,7 @@ func TestRevokeOfARoleSparesTheLocksOfTheKeyThatBeganItsSession(t *testing.T) {
 }
 
 func TestRevokeOfARoleFollowsTheRolesThatItHasCreated(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "consoleAdmin")
 	everything := allow(`"Action":"*","Resource":"*"`)
@@ -94,6 +99,7 @@ func (a *attack) createRoleForAll(name, path string) string {
 
 // The history has the changes of a web identity under its own name, whichever role it has assumed.
 func TestRevokeOfARoleSuspectsWebIdentitiesOnlyIfTheyCanAssumeIt(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for name, trust := range map[string]string{
 		"directly":             `"Action":"sts:AssumeRoleWithWebIdentity","Principal":{"AWS":"*"}`,

@@ -21,6 +21,7 @@ func (a *attack) awaitOutput(command, text string) {
 }
 
 func TestRevokeOfRootSparesWhatTheNewPasswordHasDone(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "root")
 	revoke := "admin revoke admin -y" + sinceNow()
@@ -37,6 +38,7 @@ func TestRevokeOfRootSparesWhatTheNewPasswordHasDone(t *testing.T) {
 }
 
 func TestRevokeOfRootSuspectsItUntilTheLastGatewayHasTheNewPassword(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "root")
 	revoke := "admin revoke admin --dry-run" + sinceNow()
@@ -65,6 +67,7 @@ func TestRevokeOfRootSuspectsItUntilTheLastGatewayHasTheNewPassword(t *testing.T
 }
 
 func TestRevokeOfRootSparesTheLocksOfTheNewPassword(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "root")
 	hold := func(key string) {
@@ -90,6 +93,7 @@ func TestRevokeOfRootSparesTheLocksOfTheNewPassword(t *testing.T) {
 }
 
 func TestRevokeOfRootUnderItsFormerName(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "root")
 	revoke := "admin revoke admin -y --locked-out" + sinceNow()

@@ -26,6 +26,7 @@ func (a *attack) wantElements(document, name string, want ...string) {
 }
 
 func TestRevokeSaysWhatOthersHaveChangedSince(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	thief, w := a.loot[0], a.operator()
@@ -57,6 +58,7 @@ func TestRevokeSaysWhatOthersHaveChangedSince(t *testing.T) {
 }
 
 func TestRevokeAfterExportReplicationAndDeletion(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	thief, w, since := a.loot[0], a.operator(), sinceNow()
@@ -96,6 +98,7 @@ func TestRevokeAfterExportReplicationAndDeletion(t *testing.T) {
 }
 
 func TestRevokeNamesTheLocksOfAllGainedKeys(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "root")
 	a.need(a.send(a.root, "PUT /locked", "", "X-Amz-Bucket-Object-Lock-Enabled", "true"))
@@ -113,6 +116,7 @@ func TestRevokeNamesTheLocksOfAllGainedKeys(t *testing.T) {
 }
 
 func TestRevokeListsRemovedProtections(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	a.need(a.send(a.root, "PUT /photos?publicAccessBlock",
@@ -137,6 +141,7 @@ func TestRevokeListsRemovedProtections(t *testing.T) {
 }
 
 func TestRevokeOfRootNeedsANewPassword(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "root")
 	revoke := "admin revoke admin" + sinceNow()
@@ -151,6 +156,7 @@ func TestRevokeOfRootNeedsANewPassword(t *testing.T) {
 }
 
 func TestRevokeOfRootUnderANewName(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "root")
 	revoke := "admin revoke chief -y" + sinceNow()
@@ -171,6 +177,7 @@ func TestRevokeOfRootUnderANewName(t *testing.T) {
 }
 
 func TestRevokeLeavesNothingThatHarmsObjectsLater(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	versioning := "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>"
@@ -197,6 +204,7 @@ func TestRevokeLeavesNothingThatHarmsObjectsLater(t *testing.T) {
 }
 
 func TestRevokeOfANameThatItCannotDisable(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	a.need(a.send(a.root, "PUT /photos?policy", allow(`"Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::photos/*"`)))
@@ -224,6 +232,7 @@ func TestTheReleaseThatRevokeSuggestsLeavesHonestUploadsLocked(t *testing.T) {
 }
 
 func TestRevokeListsTheRightsThatWereWidenedInIAM(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	const readOnly, own = "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess", accountARN + "policy/own"

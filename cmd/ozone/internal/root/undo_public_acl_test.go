@@ -4,9 +4,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func TestAdviceAgainstAPublicACLOpensNothingElse(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	thief, w := a.loot[0], a.operator()

@@ -18,6 +18,7 @@ import (
 
 // The commands go through all pages, and the command that an undo prints undoes it.
 func TestUndoOfManyKeys(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	c, ref := standalone.ClientOf(ozonetest.Start(t)), client.BucketRef{Volume: "vol1", Bucket: "many"}
 	ozone := func(line, in, want string) string {

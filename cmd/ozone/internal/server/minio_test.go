@@ -22,6 +22,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/notification"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	s3buckets "github.com/mini-ozone/mini-ozone/s3g/buckets"
 )
@@ -221,6 +222,7 @@ func TestMetrics(t *testing.T) {
 }
 
 func TestDefaultPasswordIsOfNoUseToForeignPages(t *testing.T) {
+	testenv.Medium(t)
 	const foreign = "https://evil.example"
 	for _, c := range []struct {
 		setting, origin string

@@ -174,6 +174,7 @@ func (v *volume) wantAnswersOfMinIO() {
 }
 
 func TestStartOnMinIOVolume(t *testing.T) {
+	testenv.Medium(t)
 	for _, release := range []string{miniovolume.Older, miniovolume.Newer} {
 		t.Run(release, func(t *testing.T) {
 			v := newVolume(t, release)
@@ -206,6 +207,7 @@ func TestStartOnMinIOVolume(t *testing.T) {
 }
 
 func TestDamageInAMinIOVolumeCanBeAccepted(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	parts, _ := filepath.Glob(v.dir + "/files/parts/*/part.9")
 	v.must(os.WriteFile(parts[0], make([]byte, 109), 0o600))
@@ -256,6 +258,7 @@ func TestMinIOVolumeIsRefusedBeforeCopying(t *testing.T) {
 }
 
 func TestWritesOfMinIOAreNoticed(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	v.must(err)
@@ -294,6 +297,7 @@ func TestWritesOfMinIOAreNoticed(t *testing.T) {
 
 // After "rm -rf DIR/*", which spares the hidden folders, the store is the only copy.
 func TestAdviceAfterAPartialRemovalKeepsTheStore(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	v.must(v.start())
 	v.must(os.RemoveAll(v.dir + "/files"))
@@ -311,6 +315,7 @@ func TestAdviceAfterAPartialRemovalKeepsTheStore(t *testing.T) {
 }
 
 func TestPlainFilesInAMinIOVolumeAreKept(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	v.must(os.WriteFile(v.dir+"/empty/.env", nil, 0o600))
 	for i := range 6 {
@@ -336,6 +341,7 @@ func TestPlainFilesInAMinIOVolumeAreKept(t *testing.T) {
 }
 
 func TestConversionDiscardsAnAttemptThatFillsTheDisk(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	parts, _ := filepath.Glob(v.dir + "/files/parts/*/part.9")
 	good, err := os.ReadFile(parts[0])
@@ -377,6 +383,7 @@ func (v *volume) replaceInSetting(key, start, old, replacement string) {
 }
 
 func TestPassphraseOfAMinIOUserIsKept(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	const file = "config/iam/users/reader/identity.json"
 	v.replaceInSetting(file, `{"version"`, "reader-example", "reader-exampl ")
@@ -400,6 +407,7 @@ func TestPassphraseOfAMinIOUserIsKept(t *testing.T) {
 }
 
 func TestMissingTargetIsRefusedBeforeCopying(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	// The notifications take the 257 bytes of the lifecycle rules.
 	doc := "<NotificationConfiguration><QueueConfiguration><Event>s3:ObjectCreated:*</Event>" +
@@ -417,6 +425,7 @@ func TestMissingTargetIsRefusedBeforeCopying(t *testing.T) {
 }
 
 func TestMinIOVolumeWithWrongDigests(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	v.overwriteMeta("a-b", "etag", "etag\xd9\x2000000000") // as after "minio server --no-compat"
 	v.overwriteMeta("parts", "etag", "etag\xd9\x2200000000")
@@ -432,6 +441,7 @@ func TestMinIOVolumeWithWrongDigests(t *testing.T) {
 }
 
 func TestSurveyFindsOddMetadata(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	v.must(os.CopyFS(v.dir+"/files/tagged", os.DirFS(v.dir+"/files/headers")))
 	v.overwriteMeta("tagged", "a=b&c", "aws:c")
@@ -462,6 +472,7 @@ func TestSurveyFindsOddMetadata(t *testing.T) {
 
 // MinIO itself ignores such keys and statements, so they must not keep the store from starting.
 func TestWhatHasNoEffectOnMinIOIsOnlyNoted(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	v.root = "minioadmin" // as if the variables had been forgotten
 	v.wantRefusal(acceptFile)
@@ -476,6 +487,7 @@ func TestWhatHasNoEffectOnMinIOIsOnlyNoted(t *testing.T) {
 }
 
 func TestRecordOfAnEarlierBuildIsReplacedOnlyIfItMatches(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	v.must(v.start())
 	store := filepath.Join(v.dir, convertedFolder)
@@ -504,6 +516,7 @@ func TestRecordOfAnEarlierBuildIsReplacedOnlyIfItMatches(t *testing.T) {
 }
 
 func TestFreeingWhatIsAskedForLeavesRoomForUploads(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	var lines string
 	v.onOutput = func(line string) { lines += line }
@@ -524,6 +537,7 @@ func TestFreeingWhatIsAskedForLeavesRoomForUploads(t *testing.T) {
 
 // A script that repeats its settings at each start of MinIO changes only their dates.
 func TestRepeatedSettingsAreNoWritesOfMinIO(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	v.must(v.start())
 	v.replaceInSetting("config/iam/users/reader/identity.json", `{"version"`, `"updatedAt":"20`, `"updatedAt":"21`)

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 // Scripts print the same with the programs of the image as with bash and GNU's coreutils. If these are installed, they
 // confirm the expected output.
 func TestScriptsAsWithBash(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	links, err := os.ReadDir("../../../../../compose/rootfs/bin")
 	self, noSelf := os.Executable()
 	if err != nil {

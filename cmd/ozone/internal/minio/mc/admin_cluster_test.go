@@ -13,7 +13,7 @@ import (
 
 // Users and buckets of one store are exported and imported into another, where their keys work.
 func TestCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Chdir(t.TempDir())
 	c := newClient(t)
 	for _, name := range []string{"from", "to"} {

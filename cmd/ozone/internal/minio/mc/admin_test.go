@@ -22,7 +22,7 @@ func rootOptions() []ozonetest.Option {
 
 // What init scripts do with users, groups, policies and access keys, and what these may do then.
 func TestAdmin(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	endpoint := ozonetest.Start(t, rootOptions()...).Endpoint()
 	c := newClient(t)
 	file := func(name, content string) string {

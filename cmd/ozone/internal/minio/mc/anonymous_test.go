@@ -14,6 +14,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/signer"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -95,6 +96,7 @@ func (p photos) setStatements(statements string) {
 
 // After any series of commands, real requests succeed exactly as a folder and its parents were set.
 func TestAnonymousAccessIsAsSet(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	p, random := newPhotos(t), rand.New(rand.NewPCG(1, 2))
 	letters := map[string]string{"private": "", "download": "lr", "upload": "w", "public": "lrw"}
@@ -141,6 +143,7 @@ func TestAnonymousAccessIsAsSet(t *testing.T) {
 }
 
 func TestAnonymousAccessWrittenByOthers(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	p := newPhotos(t)
 	const allow = `{"Effect":"Allow","Principal":"*",`

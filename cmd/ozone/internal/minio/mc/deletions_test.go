@@ -11,6 +11,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -59,6 +60,7 @@ var deletions = [][]string{
 
 // Our mc deletes what MinIO's deletes, and never more. If that is installed, it confirms the table.
 func TestDeletions(t *testing.T) {
+	testenv.Medium(t)
 	endpoint := ozonetest.Start(t).Endpoint()
 	store, err := minio.New(strings.TrimPrefix(endpoint, "http://"), &minio.Options{Creds: credentials.NewStaticV4("user", "password", "")})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -40,6 +41,7 @@ func behindProxy(t *testing.T, edit func(*http.Response) error) client {
 }
 
 func TestChangedDownloadFails(t *testing.T) {
+	testenv.Medium(t)
 	for name, change := range map[string]struct{ body, hidden string }{
 		"longer":                {"content and more", ""},
 		"longer without length": {"content and more", "Content-Length"},

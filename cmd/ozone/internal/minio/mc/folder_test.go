@@ -93,7 +93,7 @@ func TestMirrorKeepsItsSource(t *testing.T) {
 
 // Two addresses can lead to one store. Then nothing is moved onto itself, and mirror keeps its source.
 func TestTwoAddressesOfOneStore(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := withFiles(t)
 	store, err := url.Parse(c.vars["MC_HOST_my"])
 	if err != nil {
@@ -122,7 +122,7 @@ func TestTwoAddressesOfOneStore(t *testing.T) {
 
 // Buckets of two stores can have the same name.
 func TestSameBucketNameInTwoStores(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := withFiles(t)
 	c.vars["MC_HOST_other"] = strings.Replace(ozonetest.Start(t).Endpoint(), "http://", "http://user:password@", 1)
 	c.must("mb other/bucket")

@@ -11,7 +11,7 @@ import (
 )
 
 func TestFolders(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	c := newClient(t)
 	c.vars["MC_HOST_my"] = strings.Replace(ozonetest.Start(t).Endpoint(), "http://", "http://user:password@", 1)
 	c.must("mb my/bucket my/other")
