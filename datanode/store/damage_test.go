@@ -170,7 +170,7 @@ func TestEveryDiskOperationFails(t *testing.T) {
 				fault := vfstest.NewFault(mem, vfstest.FailNth(n, cause))
 				var x session
 				err := x.run(fault)
-				for seed := range uint64(3) {
+				for seed := range testenv.Seeds(t, 3) {
 					x.check(t, mem.Crash(rand.New(rand.NewPCG(seed, uint64(n)))))
 				}
 				x.check(t, mem)
@@ -190,7 +190,7 @@ func TestEveryDiskOperationFails(t *testing.T) {
 // datanode itself relies on is reported.
 func TestDamage(t *testing.T) {
 	var lost, unhealthy int
-	for seed := range uint64(testenv.Cases(600)) {
+	for seed := range testenv.Seeds(t, testenv.Cases(600)) {
 		rng := rand.New(rand.NewPCG(seed, 99))
 		mem := vfstest.NewMem(0)
 		s, err := openMem(mem)
@@ -277,7 +277,7 @@ func TestDamageIsNotTakenForTheEndOfTheLog(t *testing.T) {
 			must(t, errors.Join(err, f.Close()))
 			keep(t, s, block(1, 3), bytesFor(3, size))
 
-			s = memSet(t, mem.Crash(rand.New(rand.NewPCG(1, uint64(at)))))
+			s = memSet(t, mem.Crash(rand.New(rand.NewPCG(testenv.Seed(t), uint64(at)))))
 			holds(t, s, block(1, 3), bytesFor(3, size))
 			if first(s.Reports(0))[0].Blocks != 3 && !isUnhealthy(s) {
 				t.Fatalf("%s at %d: a healthy log lacks blocks", name, at)

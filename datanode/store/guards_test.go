@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -35,7 +36,7 @@ func TestNoFailedStartLosesABlock(t *testing.T) {
 	keep(t, before, block(2, 2), bytesFor(2, 5000))
 	must(t, before.Write(ctx, chunkReq(block(2, 3), 0, pool[:unit]), pool[:unit]))
 	for n, struck := 0, true; struck; n++ {
-		left := mem.Crash(rand.New(rand.NewPCG(1, 1)))
+		left := mem.Crash(rand.New(rand.NewPCG(testenv.Seed(t), 1)))
 		fault := vfstest.NewFault(left, vfstest.FailNth(n, syscall.EIO))
 		if s, err := openMem(fault); err == nil {
 			_ = errors.Join(s.CloseContainer(ctx, 2), s.Maintain(ctx, time.Now()), s.Close(ctx)) // the fault may strike here
@@ -93,7 +94,7 @@ func TestHolesSpareLiveBytes(t *testing.T) {
 	keep(t, s, block(1, 3), data[:100])
 	for range 2 {
 		must(t, s.Maintain(ctx, time.Now().AddDate(0, 0, 1)))
-		for seed := range uint64(8) {
+		for seed := range testenv.Seeds(t, 8) {
 			s := memSet(t, mem.Crash(rand.New(rand.NewPCG(seed, 0))))
 			holds(t, s, block(1, 2), data[:unit])
 			holds(t, s, block(1, 3), data[:100])

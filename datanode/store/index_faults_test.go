@@ -105,7 +105,7 @@ func TestEveryIndexOperationFails(t *testing.T) {
 	must(t, first.dropEvery(6))
 	for _, cause := range []error{syscall.EIO, syscall.EMFILE, syscall.ENOSPC}[:testenv.Cases(3)] {
 		for n := int64(1); ; n++ {
-			d, rng := first, rand.New(rand.NewPCG(uint64(n), 0))
+			d, rng := first, rand.New(rand.NewPCG(uint64(n), testenv.Seed(t)-1))
 			var operations atomic.Int64
 			var cut *vfstest.Mem
 			d.mem = first.mem.Kill()

@@ -210,7 +210,7 @@ func TestNoFaultMakesABlockLookAbsent(t *testing.T) {
 		if got, err := d.listed(); err == nil && len(got) != len(d.want) {
 			t.Fatalf("operation %d: %d of %d blocks are listed", n, len(got), len(d.want))
 		}
-		d.on(d.mem.Crash(rand.New(rand.NewPCG(uint64(n), 0)))).check()
+		d.on(d.mem.Crash(rand.New(rand.NewPCG(uint64(n), testenv.Seed(t)-1)))).check()
 		if operations.Load() < n {
 			return
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -101,7 +102,7 @@ func TestRepairBuilds(t *testing.T) {
 	if err := s.Write(ctx, commitReq(block(1, 9), 0, small, small), small); !errors.Is(err, ozerr.ContainerClosed) {
 		t.Fatalf("a write meanwhile: %v", err)
 	}
-	for seed := range uint64(20) {
+	for seed := range testenv.Seeds(t, 20) {
 		half := memSet(t, mem.Crash(rand.New(rand.NewPCG(seed, 0))))
 		if r := reportOf(half, 1); r != nil {
 			t.Fatalf("half a replica: %v", r)
@@ -129,7 +130,7 @@ func TestRepairBuilds(t *testing.T) {
 		}
 	}
 	check(s)
-	for seed := range uint64(20) {
+	for seed := range testenv.Seeds(t, 20) {
 		check(memSet(t, mem.Crash(rand.New(rand.NewPCG(seed, 1)))))
 	}
 }
@@ -230,7 +231,7 @@ func TestRepairReplaces(t *testing.T) {
 			}
 		}
 		check(s)
-		for seed := range uint64(20) {
+		for seed := range testenv.Seeds(t, 20) {
 			check(memSet(t, mem.Crash(rand.New(rand.NewPCG(seed, 1)))))
 		}
 		must(t, s.Close(ctx))
@@ -285,7 +286,7 @@ func TestQuarantine(t *testing.T) {
 		must(t, err)
 	}
 	aside(3, 1)
-	again(mem.Crash(rand.New(rand.NewPCG(1, 1))))
+	again(mem.Crash(rand.New(rand.NewPCG(testenv.Seed(t), 1))))
 	aside(3, 1)
 	r = begin(t, s, 1)
 	r.EndQuarantine(4)
@@ -408,7 +409,7 @@ func TestCompact(t *testing.T) {
 		holds(t, s, gone[0], nil)
 	}
 	check(s)
-	for seed := range uint64(10) {
+	for seed := range testenv.Seeds(t, 10) {
 		check(memSet(t, mem.Crash(rand.New(rand.NewPCG(seed, 1)))))
 	}
 	if n, err := compactAll(s); n != 0 && err == nil && n > 100 {

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -48,7 +49,7 @@ func (d soleDisk) killed() soleDisk { return startOn(d.t, d.mem.Kill()) }
 
 // afterPowerLoss calls check for several of the states that a power loss may leave now.
 func (d soleDisk) afterPowerLoss(check func(soleDisk)) {
-	for seed := range uint64(8) {
+	for seed := range testenv.Seeds(d.t, 8) {
 		check(startOn(d.t, d.mem.Crash(rand.New(rand.NewPCG(seed, 0)))))
 	}
 }

@@ -58,7 +58,7 @@ func TestSwapAndPowerLoss(t *testing.T) {
 		defer mu.Unlock()
 		swapping = swapping || op.Kind == vfstest.OpRename && strings.HasSuffix(op.Name, ".new")
 		if swapping {
-			for seed := range uint64(testenv.Cases(40)) {
+			for seed := range testenv.Seeds(t, testenv.Cases(40)) {
 				left = append(left, crash(seed))
 			}
 		}
@@ -82,7 +82,7 @@ func TestSwapAndPowerLoss(t *testing.T) {
 	case outcome[dnpb.ContainerState_CLOSED] == 0:
 		t.Fatalf("got %v, want a power loss that leaves the new, closed log", outcome)
 	}
-	for seed := range uint64(testenv.Cases(40)) {
+	for seed := range testenv.Seeds(t, testenv.Cases(40)) {
 		look(crash(seed), true)
 	}
 }

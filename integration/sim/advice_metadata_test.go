@@ -18,7 +18,7 @@ func TestAdviceForMetadataServers(t *testing.T) {
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		var full sync.Map // the oms whose disks are full
-		c := newCluster(t, 1, func(c *cluster) {
+		c := newCluster(t, testenv.Seed(t), func(c *cluster) {
 			c.changeOM = func(cfg *om.Config) {
 				cfg.DiskSpace = func() (capacity, free uint64, _ error) {
 					if _, isFull := full.Load(cfg.ID); isFull {

@@ -59,7 +59,8 @@ func (c *cluster) survivesAMachine() error {
 
 // Machines lose power while the data spread. The first machine is destroyed as soon as the status allows that.
 func TestGrownServerSpreadsItsData(t *testing.T) {
-	for seed := range uint64(4) {
+	testenv.Medium(t)
+	for seed := range testenv.Seeds(t, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			machines, rng := 3+int(seed%2), rand.New(rand.NewPCG(seed, 0))
 			withGrownServer(t, machines, func(c *cluster) {

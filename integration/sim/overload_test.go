@@ -27,7 +27,7 @@ func TestSlowIsNotBroken(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simnet.Run(t, func(t *testing.T) {
-				c := newCluster(t, 1, withLittleMemory)
+				c := newCluster(t, testenv.Seed(t), withLittleMemory)
 				c.createBucket("replicas", "none", 0)
 				c.createBucket("stripes", "rs-3-2-1024k", 0)
 				for _, name := range slow.disks {

@@ -24,7 +24,7 @@ var threeMachines = [][]string{{"dn1", "dn2"}, {"dn3", "dn4"}, {"dn5", "dn6"}}
 // newClusterOfThreeMachines starts a cluster with the buckets stripedBucket and replicasBucket.
 func newClusterOfThreeMachines(t *testing.T) *cluster {
 	machines := map[string]string{"dn1": "a", "dn2": "a", "dn3": "b", "dn4": "b", "dn5": "c", "dn6": "c"}
-	c := newCluster(t, 1, func(c *cluster) {
+	c := newCluster(t, testenv.Seed(t), func(c *cluster) {
 		c.changeOM = func(cfg *om.Config) { cfg.Blocks.BlockSize, cfg.Blocks.ContainerSize = 64<<20, 256<<20 }
 		c.changeDatanode = func(cfg *datanode.Config) { cfg.Machine = machines[cfg.Hostname] }
 	})

@@ -30,7 +30,7 @@ import (
 func scenario(t *testing.T, test func(*cluster)) {
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
-		c := newCluster(t, 1)
+		c := newCluster(t, testenv.Seed(t))
 		c.createBucket(bucket.Bucket, "", 0)
 		c.put("early")
 		test(c)

@@ -35,7 +35,7 @@ import (
 
 // newSite returns a cluster of one om, one gateway and some datanodes, none of which runs yet.
 func newSite(t *testing.T, disks int, capacity int64) *cluster {
-	c := &cluster{t: t, net: simnet.New(), rng: rand.New(rand.NewPCG(1, 0)), root: testenv.FastTempDir(t),
+	c := &cluster{t: t, net: simnet.New(), rng: rand.New(rand.NewPCG(testenv.Seed(t), 0)), root: testenv.FastTempDir(t),
 		began: time.Now(), oms: oms[:1], dirs: map[string]string{}, disks: map[string]*disk{}, running: map[string]*process{}}
 	for i := range disks {
 		c.disks[fmt.Sprint("dn", i+1)] = &disk{files: vfstest.NewMem(capacity)}

@@ -72,7 +72,7 @@ func TestSlowMemberIsLeftOutAndReturns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simnet.Run(t, func(t *testing.T) {
-				c := newCluster(t, 1, func(c *cluster) {
+				c := newCluster(t, testenv.Seed(t), func(c *cluster) {
 					c.changeOM = func(cfg *om.Config) { cfg.Blocks = om.DefaultConfig().Blocks }
 				})
 				c.createBucket("load", "rs-3-2-1024k", 0)
@@ -115,7 +115,7 @@ func TestSlowMemberIsLeftOutAndReturns(t *testing.T) {
 func TestQueuedUploadsLeaveASlowDisk(t *testing.T) {
 	testenv.Long(t)
 	simnet.Run(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(c *cluster) {
+		c := newCluster(t, testenv.Seed(t), func(c *cluster) {
 			c.changeOM = func(cfg *om.Config) { cfg.Blocks = om.DefaultConfig().Blocks }
 		})
 		c.createBucket(bucket.Bucket, "rs-3-2-1024k", 0)

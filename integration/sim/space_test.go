@@ -40,7 +40,7 @@ func TestSmallObjectsOnHalfOfADiskCanBeOverwritten(t *testing.T) {
 		}
 		s.pass(0)
 		s.ok(s.root, "PUT /data", "")
-		body, random := content(1)[:size], rand.New(rand.NewPCG(1, 2))
+		body, random := content(1)[:size], rand.New(rand.NewPCG(testenv.Seed(t), 2))
 		for i := range 5 * objects / 2 {
 			if i%10 == 0 {
 				time.Sleep(time.Second)

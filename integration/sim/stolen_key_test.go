@@ -429,7 +429,7 @@ func TestPurgeErasesShards(t *testing.T) {
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		const text = "Jane Example: confidential"
-		c := newCluster(t, 1)
+		c := newCluster(t, testenv.Seed(t))
 		holders := func() []string {
 			return slices.DeleteFunc(slices.Clone(datanodes), func(name string) bool { return !c.onDisk(name, text) })
 		}

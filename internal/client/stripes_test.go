@@ -147,7 +147,8 @@ func (w *stripeWorld) fail(faults map[int]fault) {
 
 // TestStripesAroundEveryBoundary reads whole objects and ranges with one shard lost and another damaged.
 func TestStripesAroundEveryBoundary(t *testing.T) {
-	all, rng := testBytes(7*mib, 1), rand.New(rand.NewPCG(1, 1))
+	testenv.Medium(t)
+	all, rng := testBytes(7*mib, 1), rand.New(rand.NewPCG(testenv.Seed(t), 1))
 	inStripeWorld(t, 5, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 		for _, boundary := range []int{ompb.SmallBlock, checksumUnit, 3 * checksumUnit, mib, 3 * mib, 6 * mib} {
 			for _, n := range []int{boundary - 1, boundary, boundary + 1} {
@@ -302,7 +303,7 @@ func TestAShardFailsAWrite(t *testing.T) {
 // TestRandomFaultsOfShards: a PUT fails, or each of its blocks has a piece to spare.
 func TestRandomFaultsOfShards(t *testing.T) {
 	all, stored := testBytes(8*mib, 4), 0
-	for seed := range uint64(testenv.Cases(30)) {
+	for seed := range testenv.Seeds(t, testenv.Cases(30)) {
 		nodes, configure := 5, func(*Config) {}
 		if seed%2 == 1 { // the cells are copied from several chunks
 			nodes, configure = 4, func(cfg *Config) { cfg.ChunkSize = checksumUnit }

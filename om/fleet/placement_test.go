@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -198,7 +199,7 @@ func TestChooseSafeDomains(t *testing.T) {
 		return all
 	}
 	for _, tt := range tests {
-		for seed := range uint64(200) {
+		for seed := range testenv.Seeds(t, 200) {
 			rnd := rand.New(rand.NewPCG(seed, 1))
 			var cs []Candidate
 			for i, p := range domains(tt.nodes) {

@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/table/tabletest"
@@ -63,7 +64,7 @@ func collidingRequest(r *rand.Rand, entry int) *ompb.Request {
 
 // Rows that were read ahead are older than what earlier requests of the transaction have written.
 func TestReadAheadChangesNothing(t *testing.T) {
-	ahead, plain, r := openTable(t), openTable(t), rand.New(rand.NewPCG(1, 2))
+	ahead, plain, r := openTable(t), openTable(t), rand.New(rand.NewPCG(testenv.Seed(t), 2))
 	a, p, stored := ahead.Update(), plain.Update(), 0
 	defer func() { a.Discard(); p.Discard() }()
 	reqs := []*ompb.Request{

@@ -93,8 +93,8 @@ func (a *assessment) summary() string {
 
 // TestRoundsAgreeWithFullAssessments leaves time between random changes, so that they meet clean containers.
 func TestRoundsAgreeWithFullAssessments(t *testing.T) {
-	testenv.Slow(t)
-	for seed := range uint64(12) {
+	testenv.Long(t)
+	for seed := range testenv.Seeds(t, 12) {
 		c := newCluster(t, []string{"aaaaaa", "aabbccdd", "abcdefg"}[seed%3], seed)
 		c.cfg.EncodeAfter, c.cfg.FenceAfter, c.cfg.CheckInterval = 0, 10*time.Minute, 15*time.Minute
 		c.cfg.EncodeMinSize, c.flaky = 0, seed%2 == 0

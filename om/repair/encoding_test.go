@@ -872,7 +872,8 @@ var schedules = flag.Int("schedules", 0, "number of random schedules of TestRand
 // TestRandomSchedules: whatever happens during conversions and rebuilds, each container can be read from its
 // members at all times. In the end it has its scheme, and nothing else is left.
 func TestRandomSchedules(t *testing.T) {
-	for seed := range uint64(cmp.Or(*schedules, testenv.Cases(40))) {
+	testenv.Medium(t)
+	for seed := range testenv.Seeds(t, cmp.Or(*schedules, testenv.Cases(40))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newCluster(t, []string{"aaaaaa", "aabbccdd", "abcdefg"}[seed%3], seed)
 			c.flaky, c.cfg.EncodeAfter, c.cfg.DeleteGrace = true, 0, time.Duration(seed%2)*time.Minute

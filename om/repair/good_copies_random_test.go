@@ -13,7 +13,8 @@ import (
 // Replicas lose the same block while repairs fail or hang, datanodes die and return, and leaders change. At no moment
 // may a replica without the block count as good, and after the faults all three must count again.
 func TestGoodCopiesHaveEveryBlock(t *testing.T) {
-	for seed := range uint64(testenv.Cases(150)) {
+	testenv.Medium(t)
+	for seed := range testenv.Seeds(t, testenv.Cases(150)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newCluster(t, "abcde", seed)
 			c.setScheme("none")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -60,7 +61,7 @@ func TestSummaries(t *testing.T) {
 
 // The number of machines is compared with the smallest of all sets of machines whose loss is fatal.
 func TestToleranceIsExact(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(testenv.Seed(t), 2))
 	for range 2000 {
 		c, good := &Census{Metadata: Group{Need: 1 + rng.IntN(4)}}, [6]int{}
 		for i := range 1 + rng.IntN(10) {

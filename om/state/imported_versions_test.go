@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -51,7 +52,7 @@ func described(versions []copied) (out []string) {
 // Copied versions are ordered by their dates, in whatever order they arrive, and found by their
 // ids. They can arrive twice, and be deleted one by one.
 func TestReplicasInAnyOrder(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range testenv.Seeds(t, 8) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		m := testMachine(t)
 		m.must(setVersions("bkt", enabled))

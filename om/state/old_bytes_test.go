@@ -17,7 +17,7 @@ import (
 // and one undo, or the one that it advises, must bring back every version of the first day, with its metadata.
 func TestOldBytesSurviveAnyRequests(t *testing.T) {
 	testenv.WithoutRace(t)
-	for group := range uint64(testenv.Cases(40)) { // the checks of a machine become slow with many buckets
+	for group := range testenv.Seeds(t, testenv.Cases(40)) { // the checks of a machine become slow with many buckets
 		t.Run(fmt.Sprint(group), func(t *testing.T) {
 			m := undoMachine(t)
 			for i := range uint64(15) {

@@ -33,7 +33,7 @@ func TestGapsHideNoRow(t *testing.T) {
 }
 
 func gapsHideNoRow(t *testing.T, walk walkLimits) {
-	db, random := openForGaps(t), rand.New(rand.NewPCG(1, 2))
+	db, random := openForGaps(t), rand.New(rand.NewPCG(testenv.Seed(t), 2))
 	db.walk = walk
 	type view struct {
 		tx   *Txn

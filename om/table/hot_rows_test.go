@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -15,7 +16,7 @@ import (
 func TestHotRows(t *testing.T) {
 	db := open(t, t.TempDir())
 	defer closed(t, db)
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 2))
 	var views []*Txn
 	for index := uint64(1); index <= 2000; index++ {
 		tx := db.Update()

@@ -22,7 +22,7 @@ var versionCount = flag.Int("versions", 40, "how many versions the key has in th
 func forEachOrder(t *testing.T, test func(t *testing.T, dates []time.Time)) {
 	t.Parallel()
 	start, count := time.Now().Add(-time.Hour), *versionCount
-	shuffled := rand.New(rand.NewPCG(1, 2)).Perm(count)
+	shuffled := rand.New(rand.NewPCG(testenv.Seed(t), 2)).Perm(count)
 	for name, rank := range map[string]func(i int) int{
 		"rising":  func(i int) int { return i },
 		"falling": func(i int) int { return count - i },

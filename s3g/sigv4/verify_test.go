@@ -21,6 +21,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
@@ -181,7 +182,7 @@ var oddKeys = []string{
 func TestAgainstSDK(t *testing.T) {
 	signer := v4signer.NewSigner(func(o *v4signer.SignerOptions) { o.DisableURIPathEscaping = true })
 	creds := aws.Credentials{AccessKeyID: "AKID", SecretAccessKey: "secret/+key"}
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(testenv.Seed(t), 2))
 	for i := range 500 {
 		u := &url.URL{Scheme: "http", Host: "localhost:9878", Path: "/bucket/" + oddKeys[rng.IntN(len(oddKeys))]}
 		u.RawPath = escapePath(u.Path)

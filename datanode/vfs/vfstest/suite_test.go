@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // TestSuite runs the same tests on every file system.
@@ -284,7 +285,7 @@ func create(t *testing.T, fsys vfs.FS, name string) vfs.File {
 
 func TestMemCrash(t *testing.T) {
 	kept, lost, torn := 0, 0, 0
-	for seed := range uint64(300) {
+	for seed := range testenv.Seeds(t, 300) {
 		m := vfstest.NewMem(0)
 		if err := vfs.MkdirSynced(m, "/d"); err != nil {
 			t.Fatal(err)
@@ -336,7 +337,7 @@ func TestMemCrash(t *testing.T) {
 
 func TestMemCrashNames(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range uint64(200) {
+	for seed := range testenv.Seeds(t, 200) {
 		m := vfstest.NewMem(0)
 		if err := vfs.MkdirSynced(m, "/d"); err != nil {
 			t.Fatal(err)

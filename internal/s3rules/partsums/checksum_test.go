@@ -9,11 +9,12 @@ import (
 
 	"github.com/minio/crc64nvme"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func TestCombineCRC(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(testenv.Seed(t), 2))
 	data := make([]byte, 100_000)
 	for i := range data {
 		data[i] = byte(r.Uint32())

@@ -109,7 +109,7 @@ func randomRequests(d dice, bucket string, ids []string) []probe {
 func TestEffectsHaveDecisions(t *testing.T) {
 	testenv.Medium(t)
 	const moved = "11111111-e182-4548-85e3-82a9697130cd"
-	e, d, seen := newEndpoint(t), dice{rand.New(rand.NewPCG(3, 4))}, map[string]int{}
+	e, d, seen := newEndpoint(t), dice{rand.New(rand.NewPCG(testenv.Seed(t)+2, 4))}, map[string]int{}
 	zipped := func(all *api.IAM) string {
 		text, err := all.Zip()
 		if err != nil {

@@ -27,7 +27,7 @@ func randomPolicyOf(random *rand.Rand, users []string) string {
 func TestReadingAndStoringAPolicyChangesNoDecision(t *testing.T) {
 	testenv.Medium(t)
 	e := newEndpoint(t).fill()
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 2))
 	names := []string{"a", "b", "c", "d"}
 	try := func(format string, args ...any) { // a name may be taken or absent
 		e.send(administrator, probe{request: "POST /?Action=" + fmt.Sprintf(format, args...)})

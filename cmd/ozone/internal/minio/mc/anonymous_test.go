@@ -98,7 +98,7 @@ func (p photos) setStatements(statements string) {
 func TestAnonymousAccessIsAsSet(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
-	p, random := newPhotos(t), rand.New(rand.NewPCG(1, 2))
+	p, random := newPhotos(t), rand.New(rand.NewPCG(testenv.Seed(t), 2))
 	letters := map[string]string{"private": "", "download": "lr", "upload": "w", "public": "lrw"}
 	set := map[string]string{}
 	for range 100 {
