@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	// stepBackLevel is the feature level from which steps back are recorded.
-	stepBackLevel = 5
 	// stepsBackRow is the name of the row in table.Cluster with the last maxStepsBack steps, in the order of the log.
 	stepsBackRow = "clock-steps-back"
 	maxStepsBack = 100

@@ -36,7 +36,7 @@ func (c *call) notePointInTime() {
 		return
 	}
 
-	if FeatureLevel(c.tx) >= stepBackLevel {
+	if FeatureLevel(c.tx) >= ompb.ClockStepLevel {
 		c.noteStepBack(cluster, second)
 	}
 	cluster.LastSecond = second

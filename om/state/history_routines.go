@@ -7,9 +7,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// RoutineLevel is the feature level from which routines are stored.
-const RoutineLevel = 2
-
 // maxRoutines is how many routines of a bucket are stored. Every deletion rewrites the row that has them.
 const maxRoutines = 16
 

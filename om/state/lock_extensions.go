@@ -7,12 +7,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-const (
-	// extensionLevel is the feature level from which every om calls forgetExtension.
-	extensionLevel = 2
-	// extensionGap is the longest time between two recorded changes of a retention with forgotten ones in between.
-	extensionGap = 2 * time.Hour
-)
+// extensionGap is the longest time between two recorded changes of a retention with forgotten ones in between.
+const extensionGap = 2 * time.Hour
 
 // forgetExtension tries to free one entry in a version's bounded list of lock changes.
 //

@@ -2,7 +2,7 @@
 // copy's key. So the usage also counts an estimate of the metadata, and the quota of bytes limits that too.
 //
 // Invariant: each version, upload and part records what it has added, and its removal subtracts the same amount.
-// Rows from before metadataLevel have added nothing.
+// Rows from before ompb.MetadataLevel have added nothing.
 
 package state
 
@@ -13,13 +13,6 @@ import (
 )
 
 const (
-	// metadataLevel is the feature level from which every om counts metadata.
-	metadataLevel = 2
-
-	// restrictionsExemptLevel is the feature level from which no quota refuses fewer grants or tags. Earlier log
-	// entries were refused, and must be refused again in a replay.
-	restrictionsExemptLevel = 3
-
 	// metadataAllowance is how many bytes of metadata are allowed in addition to a quota, so that a small quota still
 	// allows tens of thousands of empty objects.
 	metadataAllowance = 16 << 20
@@ -28,7 +21,7 @@ const (
 	blockBytes = 80  // of a block's row, its entry in a list and its reference, without the key
 )
 
-func (c *call) countsMetadata() bool { return FeatureLevel(c.tx) >= metadataLevel }
+func (c *call) countsMetadata() bool { return FeatureLevel(c.tx) >= ompb.MetadataLevel }
 
 // versionOrUpload has what clients say about an object.
 type versionOrUpload interface {
@@ -94,7 +87,7 @@ func (c *call) exemptMetadata(bucket *ompb.BucketInfo, change *edit) amount {
 	// Removing grants or tags makes a version larger, because it keeps a record of its previous ACL and tags.
 	removesGrantsOrTags := c.reducesVersionAccess(change.old) // compares the old ACL and tags with those in c.req
 	if removesGrantsOrTags {
-		if FeatureLevel(c.tx) < restrictionsExemptLevel {
+		if FeatureLevel(c.tx) < ompb.RestrictionsExemptLevel {
 			return amount{} // earlier releases lacked this exemption, and their log entries must replay unchanged
 		}
 		return change.growth()

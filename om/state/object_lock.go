@@ -191,7 +191,7 @@ func (c *call) enforceLockChangeLimit(version *ompb.KeyInfo) error {
 	}
 
 	// Earlier releases drop nothing, and all servers must reach the same result.
-	if allServersAreUpgraded := FeatureLevel(c.tx) >= extensionLevel; allServersAreUpgraded {
+	if FeatureLevel(c.tx) >= ompb.LockExtensionLevel {
 		forgetExtension(version, user, accessKey)
 	}
 	if version.HasTooManyLockChanges(user, accessKey) {

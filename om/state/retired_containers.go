@@ -10,10 +10,8 @@ import (
 	"encoding/binary"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
-
-// retiredLevel is the feature level from which retired containers are recorded.
-const retiredLevel = 2
 
 // IsRetired reports whether om has forgotten a container after the deletion of its last block.
 func IsRetired(tx *table.Txn, container uint64) bool {
@@ -28,7 +26,7 @@ func retiredBits(tx *table.Txn, container uint64) uint64 {
 }
 
 func (c *call) retire(container uint64) {
-	if FeatureLevel(c.tx) >= retiredLevel {
+	if FeatureLevel(c.tx) >= ompb.RetiredContainerLevel {
 		table.Retired.Put(c.tx, table.U64(container/64), table.U64(retiredBits(c.tx, container)|1<<(container%64)))
 	}
 }

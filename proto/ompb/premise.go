@@ -8,9 +8,6 @@ import (
 	"slices"
 )
 
-// PremiseLevel is the feature level from which om checks premises.
-const PremiseLevel = 4
-
 // Aspects is a set of the properties of a version on which a decision can depend. Every decision depends on whether
 // the version exists. The fewer aspects a premise has, the less often it fails on a busy key.
 type Aspects uint32
