@@ -67,6 +67,7 @@ func (c *Client) submitSteps(ctx context.Context, ref BucketRef, steps []UndoSte
 			Ref:             bucketRefTo(ref),
 			ExpectedOwner:   expectedOwner,
 			ByAdministrator: steps[0].byAdministrator, // the same for all steps of a plan
+			MarksUncovered:  true,
 			Keys:            mapSlice(remaining, func(step UndoStep) *ompb.KeyToRestore { return step.restore }),
 		}))
 		if err != nil {

@@ -24,8 +24,7 @@ func (c *call) queueEdit(bucket *ompb.BucketInfo, why cause, applied *edit, wasN
 		case applied.keepsContentAndID(): // only attributes have changed, such as tags or locks
 			c.queueChanged(bucket, target, applied.new)
 		default:
-			// At the target, a new version with the same id overwrites the old one, which then needs no removal.
-			if applied.old != nil && !applied.reusesID() {
+			if applied.old != nil && !c.overwritesAtTarget(bucket, target, applied) {
 				c.queueRemoved(bucket, target, applied.old, wasNewest)
 			}
 			if applied.new != nil {
@@ -33,6 +32,19 @@ func (c *call) queueEdit(bucket *ompb.BucketInfo, why cause, applied *edit, wasN
 			}
 		}
 	}
+}
+
+// overwritesAtTarget reports whether the edit's new version takes the place of its old one at a target, which then
+// needs no removal.
+func (c *call) overwritesAtTarget(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, applied *edit) bool {
+	if !applied.reusesID() {
+		return false
+	}
+	if getsAllVersions(target) || !c.req.GetRestoreKeys().GetMarksUncovered() {
+		return true
+	}
+	// An undo can put the null version back below others. A target of current objects never gets that version.
+	return c.newest(bucket, applied.new.Key).SameVersion(applied.new)
 }
 
 // keepsContentAndID reports whether the edit modifies an existing version without changing its bytes or its version id.

@@ -119,7 +119,6 @@ func (s *site) compare(m *machine) {
 // random times and with failures, must end up equal to their buckets.
 func TestEveryChangeIsMarked(t *testing.T) {
 	testenv.WithoutRace(t)
-	repeatable(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		dir, remove := tempDir(rt)
 		defer remove()
@@ -260,5 +259,33 @@ func TestDeletedBucketLeavesNoTarget(t *testing.T) {
 		t.Errorf("row of the target: got %v, want none", got)
 	} else if holdsAny(table.Unsent.Iter(tx, nil)) {
 		t.Error("rows of unsent changes are left, want none")
+	}
+}
+
+// The second undo puts the null version back at its old place, instead of the null delete marker. That uncovers the
+// copy that the first undo has made, while a target of current objects has deleted the key. In the log of an earlier
+// build, that undo must still mark nothing.
+func TestUndoThatUncoversAVersionIsMarked(t *testing.T) {
+	for marks, wantObjects := range map[bool]int{true: 1, false: 0} {
+		m := undoMachine(t)
+		s := m.replicate("bkt", false)
+		m.put("bkt", "k", 1)
+		at := m.thisState()
+		m.must(setVersions("bkt", suspended))
+		m.put("bkt", "k", 2)
+		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
+		versions := m.must(listVersions(&ompb.ListVersions{Ref: ref("bkt")})).GetVersions().Versions
+		mustHaveLen(t, "versions", versions, 3)
+		m.must(removeVersion("bkt", "k", versions[2].VersionId))
+		m.must(remove("bkt", "k"))
+		s.catchUp(m)
+		undo := restoreKeys(ref("bkt"), m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at}).Steps)
+		undo.GetRestoreKeys().MarksUncovered = marks
+		m.must(undo)
+		s.catchUp(m)
+		if marks {
+			s.compare(m)
+		}
+		wantEqual(t, "objects at the target", len(s.copies), wantObjects)
 	}
 }

@@ -18983,8 +18983,11 @@ type RestoreKeys struct {
 	Keys          []*KeyToRestore        `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"` // at most 1000
 	// The undo may exceed quotas, and use the reserve of om's disk. An attacker may have filled both.
 	ByAdministrator bool `protobuf:"varint,470,opt,name=by_administrator,json=byAdministrator,proto3" json:"by_administrator,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Tell the targets of replication if a restored version uncovers another one. Clients always set this field. It is
+	// unset in the logs of earlier builds, which must replay as they did.
+	MarksUncovered bool `protobuf:"varint,471,opt,name=marks_uncovered,json=marksUncovered,proto3" json:"marks_uncovered,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RestoreKeys) Reset() {
@@ -19041,6 +19044,13 @@ func (x *RestoreKeys) GetKeys() []*KeyToRestore {
 func (x *RestoreKeys) GetByAdministrator() bool {
 	if x != nil {
 		return x.ByAdministrator
+	}
+	return false
+}
+
+func (x *RestoreKeys) GetMarksUncovered() bool {
+	if x != nil {
+		return x.MarksUncovered
 	}
 	return false
 }
@@ -25101,12 +25111,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"copy_order\x18\a \x01(\fR\tcopyOrder\x12!\n" +
 	"\fonly_content\x18\b \x01(\bR\vonlyContent\x12\x16\n" +
-	"\x06resend\x18\t \x01(\bR\x06resend\"\xb3\x01\n" +
+	"\x06resend\x18\t \x01(\bR\x06resend\"\xdd\x01\n" +
 	"\vRestoreKeys\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12*\n" +
 	"\x04keys\x18\x03 \x03(\v2\x16.ozone.om.KeyToRestoreR\x04keys\x12*\n" +
-	"\x10by_administrator\x18\xd6\x03 \x01(\bR\x0fbyAdministrator\"w\n" +
+	"\x10by_administrator\x18\xd6\x03 \x01(\bR\x0fbyAdministrator\x12(\n" +
+	"\x0fmarks_uncovered\x18\xd7\x03 \x01(\bR\x0emarksUncovered\"w\n" +
 	"\x0eRestoreResults\x12+\n" +
 	"\x06errors\x18\x01 \x03(\v2\x13.ozone.common.ErrorR\x06errors\x12!\n" +
 	"\fbefore_index\x18\x02 \x01(\x04R\vbeforeIndex\x12\x15\n" +
