@@ -61,3 +61,34 @@ func TestExcludedBucketIsEmptiedPageByPage(t *testing.T) {
 	m.empty(excluded)
 	m.must(deleteBucket(ref("bkt")))
 }
+
+// Until its keys are copied, a fork needs blocks to which only its source refers.
+func TestUnfinishedForkAndItsSourceStayInABackup(t *testing.T) {
+	m := undoMachine(t)
+	m.must(createBucket("vol", "other", "alice", true))
+	m.put("bkt", "a", 1)
+	m.put("bkt", "b", 2)
+	m.put("other", "c", 3)
+	wantBlocks := func(when, excludedBucket string, want ...uint64) {
+		t.Helper()
+		tx, end := m.view()
+		defer end()
+		got := listedBlocks(tx, ExcludedBuckets(tx, []string{"/vol/" + excludedBucket}))
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
+			t.Errorf("%s, a backup without %s has the blocks %v, want %v", when, excludedBucket, got, want)
+		}
+	}
+	wantBlocks("before the fork", "bkt", 3)
+
+	m.must(fork("bkt", "fork", nil))
+	m.put("fork", "own", 4)
+	wantBlocks("during the copy", "bkt", 1, 2, 3, 4)
+	wantBlocks("during the copy", "fork", 1, 2, 3, 4)
+	wantBlocks("during the copy", "other", 1, 2, 4)
+
+	m.must(copyFork("fork", 100))
+	m.put("bkt", "later", 5)
+	wantBlocks("after the copy", "bkt", 1, 2, 3, 4)
+	wantBlocks("after the copy", "fork", 1, 2, 3, 5)
+}

@@ -188,3 +188,25 @@ func TestPastVersionKeepsItsBlockAfterALostReference(t *testing.T) {
 	m.must(purge("bkt", "b", false))
 	m.wantFreed()
 }
+
+// The objects of a lost block are found by its references. One that leads nowhere must not hide the others.
+func TestReferenceWithoutAVersionHidesNoOtherObject(t *testing.T) {
+	keys := []string{"a", "b", "c"}
+	for i, lost := range keys {
+		m := testMachine(t)
+		for n, key := range keys {
+			m.put("bkt", key, uint64(n+1))
+		}
+		m.damage(func(tx *table.Txn) { table.Keys.Detach(tx, table.ObjectKey(1, lost)) })
+		var got []string
+		tx, end := m.view()
+		NewReferences(tx).Of(1, 0, nil, func(r Reference) bool {
+			got = append(got, r.Key.Key)
+			return true
+		})
+		end()
+		if want := slices.Concat(keys[:i], keys[i+1:]); !slices.Equal(got, want) {
+			t.Errorf("without the row of %s: got the objects %q, want %q", lost, got, want)
+		}
+	}
+}
