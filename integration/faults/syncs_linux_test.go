@@ -183,7 +183,7 @@ func (w writer) om() {
 	node, err := raftnode.Open(cfg)
 	w.must(err)
 	w.must(node.WaitLeader(w.Context()))
-	_, err = node.Change(w.Context(), ompb.New(&ompb.InitCluster{ClusterId: "CID-A"}))
+	_, err = node.Change(w.Context(), ompb.New(&ompb.InitCluster{ClusterId: "CID-A", FeatureLevel: ompb.FeatureLevel}))
 	w.promise(w.dir+"/log", err)
 	var export bytes.Buffer
 	w.must(node.View(func(tx *table.Txn) error { return tx.Export(&export) }))

@@ -21,8 +21,8 @@ func lone(t *testing.T, cluster string) raftnode.Config {
 	cfg.ID, cfg.Dir, cfg.Peers, cfg.Bootstrap = "om1", t.TempDir(), []raftnode.Peer{{ID: "om1"}}, true
 	cfg.Fatal = func(err error) { t.Error(err) }
 	n := openLone(t, cfg)
-	name := &ompb.Request_InitCluster{InitCluster: &ompb.InitCluster{ClusterId: cluster}}
-	if _, err := n.Change(t.Context(), &ompb.Request{Op: name}); err != nil {
+	name := ompb.New(&ompb.InitCluster{ClusterId: cluster, FeatureLevel: ompb.FeatureLevel})
+	if _, err := n.Change(t.Context(), name); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Close(); err != nil {

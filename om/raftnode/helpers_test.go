@@ -50,6 +50,9 @@ func openOne(t testing.TB, c Config) *Node {
 	if err := n.WaitLeader(testContext(t)); err != nil {
 		t.Fatalf("no leader: %v", err)
 	}
+	if n.FeatureLevel() == 0 { // as the first leader of a new store does
+		mustPropose(t, n, setLevel(ompb.FeatureLevel))
+	}
 	return n
 }
 
@@ -240,6 +243,11 @@ func (c *cluster) propose(req *ompb.Request) *Node {
 	req.ClientId, req.Sequence = "test", c.sequence
 	for range 20 {
 		n := c.leader()
+		if n.FeatureLevel() == 0 { // as the first leader of a new store does
+			if _, err := n.Propose(testContext(c.t), setLevel(ompb.FeatureLevel)); err != nil {
+				continue
+			}
+		}
 		resp, err := n.Propose(testContext(c.t), req)
 		if errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.NotLeader) {
 			continue

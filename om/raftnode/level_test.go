@@ -30,7 +30,6 @@ func TestNewRequestsNeedTheFeatureLevel(t *testing.T) {
 	cfg.Release = nextRelease()
 	n := openOne(t, cfg)
 	defer closeNode(t, n)
-	mustPropose(t, n, setLevel(ompb.FeatureLevel))
 	change := &ompb.Request{User: "u", Op: &ompb.Request_ChangeIam{ChangeIam: &ompb.ChangeIAM{}}}
 	if _, err := n.Propose(testContext(t), change); !errors.Is(err, ozerr.NotSupported) {
 		t.Errorf("a new request at the old level: %v", err)

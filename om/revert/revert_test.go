@@ -67,6 +67,7 @@ func withHeldVersion(t *testing.T, ref *ompb.BucketRef) *Service {
 		}
 	})
 	for i, req := range []*ompb.Request{
+		ompb.New(&ompb.SetFeatureLevel{Level: ompb.FeatureLevel}),
 		ompb.New(&ompb.CreateBucket{Volume: ref.Volume, Bucket: ref.Bucket, S3: true, ObjectLock: true}),
 		ompb.New(&ompb.CommitKey{Ref: ref, Key: "held", LegalHold: true}),
 	} {

@@ -126,7 +126,9 @@ func (t *trial) forgeUndo() {
 		step.DeletedId = from.info.Id
 	}
 	step.AtIndex, step.IfGeneration = oneOf(t, 0, t.pastIndex()), at.currentObjects()[step.Key].GetGeneration()
-	t.send(ompb.New(&ompb.RestoreKeys{Ref: at.ref(), Keys: []*ompb.KeyToRestore{step}, ByAdministrator: t.chance(30)}))
+	t.send(ompb.New(&ompb.RestoreKeys{
+		Ref: at.ref(), Keys: []*ompb.KeyToRestore{step}, ByAdministrator: t.chance(30), MarksUncovered: true,
+	}))
 }
 
 // expireHistory drops the oldest past versions of a bucket, or evicts young ones for space.

@@ -258,7 +258,6 @@ func TestOnlyContainersThatCannotHaveBlocksAreForgotten(t *testing.T) {
 			}
 		}
 	}
-	m.must(ompb.New(&ompb.SetFeatureLevel{Level: retiredLevel}))
 	m.must(ompb.New(&ompb.SkipIDs{To: 100})) // as a recovery does
 	m.must(ompb.New(&ompb.SetContainerState{Container: 1, State: dnpb.ContainerState_CLOSED}))
 	forget("")

@@ -23,8 +23,7 @@ func tryFutureDates(m *machine) {
 
 func TestHistoryReturnsFromTheFutureOnlyFromLevel5(t *testing.T) {
 	for level, want := range map[uint32]bool{4: false, 5: true} {
-		m := testMachine(t)
-		m.must(ompb.New(&ompb.SetFeatureLevel{Level: level}))
+		m := testMachineAtLevel(t, level)
 		m.must(configureHistory(time.Hour))
 		tryFutureDates(m)
 		m.put("bkt", "k", 3)

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -27,7 +26,6 @@ import (
 func TestModelOfThePast(t *testing.T) {
 	testenv.Medium(t)
 	testenv.WithoutRace(t)
-	repeatable(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		dir, remove := tempDir(rt)
 		defer remove()
@@ -56,18 +54,6 @@ func TestModelOfThePast(t *testing.T) {
 		p.expireAll()
 		p.check()
 	})
-}
-
-// repeatable makes rapid try the same cases in each run, unless one of its flags asks for others.
-func repeatable(t *testing.T) {
-	asked := false
-	flag.Visit(func(f *flag.Flag) { asked = asked || strings.HasPrefix(f.Name, "rapid.") })
-	if seed := flag.Lookup("rapid.seed").Value; !asked {
-		if err := seed.Set("23"); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = seed.Set("0") }) // a valid number
-	}
 }
 
 // pastModel is a history whose model knows the past.
@@ -303,7 +289,8 @@ func (p *pastModel) createSnapshot() {
 		return
 	}
 	s, req := &msnapshot{name: fmt.Sprint("s", p.seq), bucket: b}, createSnapshot(name, fmt.Sprint("s", p.seq))
-	if len(p.states) > 0 && !p.closed[b] && rapid.Bool().Draw(p.T, "of the past") {
+	hasPast := p.ids[b] != 0 && !p.closed[b] // a bucket that this entry has created has none
+	if hasPast && rapid.Bool().Draw(p.T, "of the past") {
 		if at := p.keptPoint(b); at.at.Point != nil {
 			s.state, req.GetCreateSnapshot().At = at.state, at.at
 		}
@@ -377,7 +364,7 @@ func (p *pastModel) fork(source string, from *mbucket) {
 	for _, key := range keyNames {
 		if v := at.state.buckets[from].current(key); v != nil {
 			tag := p.m.must(get(name, key)).GetKey().Key.Meta.GetTags()["tag"] // tags have no past
-			b.add(key, &mversion{etag: v.etag, blocks: v.blocks, parts: v.parts, tag: tag})
+			b.add(key, &mversion{etag: v.etag, blocks: v.blocks, parts: v.parts, tag: tag, writtenNs: v.writtenNs})
 		}
 	}
 	p.truth.buckets[name] = b
@@ -398,10 +385,11 @@ func (p *pastModel) undo(name string, b *mbucket) {
 	before, then := &mbucket{keys: b.keys}, at.state.buckets[b]
 	b.keys = p.readVersions(name, before, heads)
 	for _, key := range keyNames {
-		was, old, now := then.current(key), before.current(key), b.current(key)
+		goal := p.goalOfUndo(b, key, at)
+		was, old, now := goal.buckets[b].current(key), before.current(key), b.current(key)
 		switch {
 		case was != nil && now != nil && now.etag == was.etag && now.size() == was.size():
-		case was != nil && now == old && old == at.state.current[b][key]: // it has only been appended to
+		case was != nil && now == old && old == goal.current[b][key]: // it has only been appended to
 		case was == nil && (old == nil || now == old || b.versioning != ""):
 		default:
 			p.Fatalf("undo of %s/%q to %v: it was %v, then %v, and is %v", name, key, at.at, was, old, now)
@@ -423,6 +411,25 @@ func (p *pastModel) undo(name string, b *mbucket) {
 	}
 }
 
+// goalOfUndo returns the state to which an undo takes a key. That is the state at the point in time, unless the key
+// was an empty file then, which its writer was about to fill (testdata/undo/period.txt). A snapshot is taken as it is.
+func (p *pastModel) goalOfUndo(b *mbucket, key string, at point) *mstate {
+	original := at.state.current[b][key]
+	if original == nil || at.at.GetSnapshot() != "" {
+		return at.state
+	}
+	for _, s := range p.states[slices.Index(p.states, at.state)+1:] {
+		fillsIt := func(index uint64) bool { return at.state.index < index && index <= s.index }
+		if slices.ContainsFunc(original.filledAt, fillsIt) {
+			return s
+		}
+		if s.current[b][key] != original {
+			break
+		}
+	}
+	return at.state
+}
+
 // readVersions returns the versions of a bucket. Those that an earlier listing had are the ones of known.
 func (p *pastModel) readVersions(name string, known *mbucket, listed []*ompb.KeyInfo) map[string][]*mversion {
 	keys := map[string][]*mversion{}
@@ -431,7 +438,8 @@ func (p *pastModel) readVersions(name string, known *mbucket, listed []*ompb.Key
 		v := known.find(k.Key, versionName(k))
 		if !slices.ContainsFunc(listed, func(l *ompb.KeyInfo) bool { return l.SameVersion(k) }) {
 			v = &mversion{id: k.VersionId, marker: k.DeleteMarker, etag: k.Etag, blocks: k.Blocks, parts: len(k.Parts),
-				tag: k.Meta.GetTags()["tag"], mode: k.Retention.GetMode(), until: k.Retention.GetUntilNs(), hold: k.LegalHold}
+				tag: k.Meta.GetTags()["tag"], mode: k.Retention.GetMode(), until: k.Retention.GetUntilNs(),
+				hold: k.LegalHold, writtenNs: k.WrittenNs}
 		}
 		keys[k.Key] = append(keys[k.Key], v)
 	}

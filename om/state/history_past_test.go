@@ -70,7 +70,7 @@ func copyFork(bucket string, limit uint32) *ompb.Request {
 }
 
 func restoreKeys(bucket *ompb.BucketRef, steps []*ompb.UndoStep) *ompb.Request {
-	op := &ompb.RestoreKeys{Ref: bucket}
+	op := &ompb.RestoreKeys{Ref: bucket, MarksUncovered: true}
 	for _, s := range steps {
 		op.Keys = append(op.Keys, s.Restore)
 	}

@@ -26,6 +26,9 @@ type history struct {
 	sent  []*ompb.Request
 	first []*ompb.Response
 	seq   uint64
+
+	sentNs    int64  // the time of the last request that was no repetition
+	sentIndex uint64 // its entry
 }
 
 // send sends a request with the next sequence of the client. Sometimes it repeats an earlier request.
@@ -36,6 +39,8 @@ func (h *history) send(req *ompb.Request, want ozerr.Code) *ompb.Response {
 		req.AckedBelow = h.seq - 20
 	}
 	resp := h.m.wants(req, want)
+	h.sentNs = h.m.now
+	h.sentIndex = h.m.index
 	h.sent, h.first = append(h.sent, req), append(h.first, resp)
 	if rapid.IntRange(0, 3).Draw(h.T, "repeat") == 0 {
 		i := rapid.IntRange(max(0, len(h.sent)-15), len(h.sent)-1).Draw(h.T, "which")

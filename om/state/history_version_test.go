@@ -1,7 +1,9 @@
 package state
 
 import (
+	"cmp"
 	"strings"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -16,6 +18,10 @@ func (h *history) placed(b *mbucket, key string, v *mversion, resp *ompb.Respons
 	v.id = resp.GetKey().GetKey().GetVersionId()
 	if (v.id != "") != (b.versioning == enabled) {
 		h.Fatalf("version id %q in a bucket %q", v.id, b.versioning)
+	}
+	v.writtenNs = cmp.Or(v.writtenNs, h.sentNs)
+	if old := b.current(key); old != nil && old.size() == 0 && h.sentNs-old.writtenNs < int64(time.Minute) {
+		old.filledAt = append(old.filledAt, h.sentIndex)
 	}
 	b.add(key, v)
 }
@@ -238,7 +244,11 @@ func (h *history) copyKey() {
 		h.Fatalf("the source version %q does not name the version that was copied, %v", source, src)
 	}
 	b := h.truth.buckets[to]
-	h.placed(b, l, b.retain(&mversion{etag: src.etag, blocks: src.blocks, parts: src.parts, tag: src.tag}, now), resp)
+	copied := &mversion{etag: src.etag, blocks: src.blocks, parts: src.parts, tag: src.tag}
+	if from == to && k == l { // a copy onto itself keeps the age
+		copied.writtenNs = src.writtenNs
+	}
+	h.placed(b, l, b.retain(copied, now), resp)
 }
 
 func (h *history) renameKey() {
@@ -259,7 +269,8 @@ func (h *history) renameKey() {
 	if want != "" || k == l {
 		return
 	}
-	h.placed(b, l, b.retain(&mversion{etag: src.etag, blocks: src.blocks, parts: src.parts, tag: src.tag}, now), resp)
+	renamed := &mversion{etag: src.etag, blocks: src.blocks, parts: src.parts, tag: src.tag, writtenNs: src.writtenNs}
+	h.placed(b, l, b.retain(renamed, now), resp)
 	if b.versioning == "" {
 		b.drop(k, src)
 		return

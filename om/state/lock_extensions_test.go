@@ -10,7 +10,7 @@ import (
 )
 
 func TestRetentionCanBeExtendedAllDay(t *testing.T) {
-	m := lockedMachine(t)
+	m := withLockedBucket(t, testMachineAtLevel(t, ompb.LockExtensionLevel-1))
 	m.must(commit("locked", "k", nil, block(1, 1)))
 	extend := func(times int, pause time.Duration, want ozerr.Code) {
 		for range times {
@@ -20,7 +20,7 @@ func TestRetentionCanBeExtendedAllDay(t *testing.T) {
 	}
 	extend(49, time.Minute, "")
 	extend(1, time.Minute, ozerr.InvalidRequest) // as an older om does
-	m.must(ompb.New(&ompb.SetFeatureLevel{Level: extensionLevel}))
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: ompb.LockExtensionLevel}))
 	extend(400, 5*time.Minute, "")
 	extend(100, 0, "") // a flood must not displace what a release returns to
 	tx, end := m.view()

@@ -104,9 +104,13 @@ func (m *machine) flush() {
 	}
 }
 
-// newMachine returns a machine with a registered node, a container, the volume vol and the bucket bkt.
-func newMachine(t tester, db *table.DB) *machine {
+// newMachine returns a machine with the feature level of a new store, a registered node, a container, the volume vol
+// and the bucket bkt.
+func newMachine(t tester, db *table.DB) *machine { return newMachineAtLevel(t, db, ompb.FeatureLevel) }
+
+func newMachineAtLevel(t tester, db *table.DB, level uint32) *machine {
 	m := &machine{t: t, db: db, now: machineStart}
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: level}))
 	m.must(&ompb.Request{Op: &ompb.Request_RegisterNode{RegisterNode: &ompb.RegisterNode{Node: &commonpb.Node{Id: "n1", Address: "h:1"}}}})
 	m.must(&ompb.Request{Op: &ompb.Request_CreateContainer{CreateContainer: &ompb.CreateContainer{Replication: "ONE", Nodes: []string{"n1"}}}})
 	m.must(createVolume("vol"))
@@ -115,14 +119,17 @@ func newMachine(t tester, db *table.DB) *machine {
 }
 
 // testMachine returns a newMachine with a new database.
-func testMachine(t testing.TB) *machine {
+func testMachine(t testing.TB) *machine { return testMachineAtLevel(t, ompb.FeatureLevel) }
+
+// testMachineAtLevel is testMachine for a store whose upgrade from an older feature level is not finalized.
+func testMachineAtLevel(t testing.TB, level uint32) *machine {
 	db := openDB(t, t.TempDir())
 	t.Cleanup(func() {
 		if err := db.Close(); err != nil {
 			t.Errorf("close: %v", err)
 		}
 	})
-	return newMachine(t, db)
+	return newMachineAtLevel(t, db, level)
 }
 
 // allocations returns how often read allocates memory. Go also counts the allocations of badger's background work, so

@@ -81,16 +81,15 @@ func TestQuotaBoundsMetadata(t *testing.T) {
 }
 
 func TestMetadataFromBeforeAnUpgradeIsNotSubtracted(t *testing.T) {
-	m := testMachine(t)
+	m := testMachineAtLevel(t, ompb.MetadataLevel-1)
 	counted := func() uint64 {
 		return m.must(ompb.New(&ompb.GetUsage{Of: &ompb.UsageScope{Scope: &ompb.UsageScope_User{User: "alice"}}})).GetUsage().MetadataBytes
 	}
-	m.must(ompb.New(&ompb.SetFeatureLevel{Level: 1}))
 	m.must(commit("bkt", "k", nil, block(1, 1)))
 	id := m.must(createUpload("bkt", "u")).GetUpload().UploadId
 	m.must(part("bkt", "u", id, 1, md5Hex(), block(2, 1)))
 	before := counted()
-	m.must(ompb.New(&ompb.SetFeatureLevel{Level: 2}))
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: ompb.MetadataLevel}))
 	m.must(appendAt("bkt", "k", 1, block(3, 1)))
 	m.must(complete("bkt", "u", id, &ompb.Part{Number: 1, Etag: md5Hex()}))
 	during := counted()
@@ -113,8 +112,7 @@ func TestNoQuotaRefusesFewerGrantsOrTags(t *testing.T) {
 		return ompb.New(&ompb.SetKeyTags{Ref: ref("bkt"), Key: "tiny", Tags: tags})
 	}
 	open := &ompb.ACL{Grants: []*ompb.Grant{{Permission: "READ"}}}
-	m := testMachine(t)
-	m.must(ompb.New(&ompb.SetFeatureLevel{Level: restrictionsExemptLevel - 1}))
+	m := testMachineAtLevel(t, ompb.RestrictionsExemptLevel-1)
 	var blocks []*commonpb.Block
 	for id := range uint64(1000) {
 		blocks = append(blocks, block(id+1, 1))
@@ -129,7 +127,7 @@ func TestNoQuotaRefusesFewerGrantsOrTags(t *testing.T) {
 	m.must(ompb.New(&ompb.SetQuota{Of: alice, Bytes: new(uint64(1))}))
 	m.wants(setACL(nil), ozerr.QuotaExceeded) // as in the logs of build 1cb95526
 
-	m.must(ompb.New(&ompb.SetFeatureLevel{Level: restrictionsExemptLevel}))
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: ompb.RestrictionsExemptLevel}))
 	m.must(setACL(nil))
 	m.must(setTags(map[string]string{"team": "a"}))
 	m.must(setTags(nil))

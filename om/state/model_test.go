@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"google.golang.org/protobuf/proto"
@@ -41,6 +42,9 @@ type mversion struct {
 	mode   string
 	until  int64
 	hold   bool
+
+	writtenNs int64    // when om got its bytes
+	filledAt  []uint64 // the entries that have overwritten it while it was empty, and less than a minute old
 
 	bodies int // body rows in addition to the first, since something was appended
 	tail   int // blocks and parts in the last of them; 0: all are in the first
@@ -175,6 +179,7 @@ func (v *mversion) same(k *ompb.KeyInfo) bool {
 
 // check compares the tables with the model.
 func (h *history) check() {
+	h.forgetLayouts()
 	rows := map[byte]int{}
 	for _, name := range bucketNames {
 		b := h.truth.buckets[name]
@@ -186,6 +191,18 @@ func (h *history) check() {
 	h.checkRows(rows)
 	h.checkBlocks()
 	h.checkUsage()
+}
+
+// forgetLayouts does what the leader does when all downloads have ended. Until then, the long lists of blocks of
+// removed versions stay. The checks that follow notice a list that is missing or left over.
+func (h *history) forgetLayouts() {
+	forget := &ompb.ForgetLayouts{}
+	tx, end := h.m.view()
+	for _, freed := range table.FreedLayouts.Scan(tx, nil, nil) {
+		forget.Layouts = append(forget.Layouts, freed.Layout)
+	}
+	end()
+	h.m.must(ompb.New(forget))
 }
 
 func (h *history) checkKey(name string, b *mbucket, key string, rows map[byte]int) {
@@ -271,7 +288,7 @@ func (h *history) checkRows(want map[byte]int) {
 	for key := range tx.All() {
 		got[key[0]]++
 	}
-	for _, table := range []byte("kwy") {
+	for _, table := range []byte("kwyF") {
 		if got[table] != want[table] {
 			h.Fatalf("%d rows of %c, want %d", got[table], table, want[table])
 		}

@@ -9,8 +9,9 @@ import (
 )
 
 // lockedMachine has a bucket "locked" that was created with object lock.
-func lockedMachine(t *testing.T) *machine {
-	m := testMachine(t)
+func lockedMachine(t *testing.T) *machine { return withLockedBucket(t, testMachine(t)) }
+
+func withLockedBucket(t *testing.T, m *machine) *machine {
 	req := createBucket("vol", "locked", "alice", false)
 	req.GetCreateBucket().ObjectLock = true
 	b := m.must(req).GetBucket()

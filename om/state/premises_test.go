@@ -67,7 +67,6 @@ func TestPremises(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := testMachine(t)
-			m.must(ompb.New(&ompb.SetFeatureLevel{Level: ompb.FeatureLevel}))
 			m.must(createBucket("vol", "read", "owner", false))
 			overwrite(m)
 			write := commit("bkt", "written", nil)

@@ -26,6 +26,7 @@ import (
 //	OPERATION {FIELDS} [| PATH...]   any request of om.proto as text; ref and source are vol/bkt by default
 //	put KEY ID:LENGTH... [{FIELDS}]  commit_key with these blocks, and the ETag "eID" of the last one
 //	part N ID:LENGTH                 commit_part of $upload for the key k; its ETag is $etagN
+//	start_at_level N                 begins again, with a store of an older feature level
 //	freed                            the blocks that wait for their deletion
 //	referenced ID                    whether an object uses the block
 //	clock TIME                       sets the time of the next request; each further one is a second later
@@ -46,12 +47,13 @@ func TestScripts(t *testing.T) {
 		variables := map[string]string{
 			"etag1": md5Hex("1"), "etag2": md5Hex("2"), "etag3": md5Hex("3"), "alice": identity.CanonicalID("alice"),
 		}
-		return (&interpreter{machine: testMachine(t), variables: variables}).run
+		return (&interpreter{machine: testMachine(t), test: t, variables: variables}).run
 	})
 }
 
 type interpreter struct {
 	*machine
+	test      *testing.T
 	variables map[string]string
 }
 
@@ -63,6 +65,9 @@ func (m *interpreter) run(command, arguments string) string {
 	}
 	req := new(ompb.Request)
 	switch command {
+	case "start_at_level":
+		m.machine = testMachineAtLevel(m.test, uint32(m.number(words[0])))
+		return ""
 	case "freed":
 		return fmt.Sprint(slices.Sorted(maps.Keys(m.deleted())))
 	case "referenced":

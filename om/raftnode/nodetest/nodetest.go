@@ -6,9 +6,11 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/truetime"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Open returns a node that leads alone, with an empty state. It is closed when the test ends.
+// Open returns a node that leads alone, with the feature level of a new store and no other state. It is closed when
+// the test ends.
 func Open(t testing.TB) *raftnode.Node {
 	t.Helper()
 	return OpenWithClock(t, nil)
@@ -36,6 +38,9 @@ func OpenWithClock(t testing.TB, clock func() truetime.Reading) *raftnode.Node {
 		}
 	})
 	if err := node.WaitLeader(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := node.Change(t.Context(), ompb.New(&ompb.SetFeatureLevel{Level: ompb.FeatureLevel})); err != nil {
 		t.Fatal(err)
 	}
 	return node
