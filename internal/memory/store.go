@@ -22,7 +22,8 @@ func (b Budget) MemTable() int64 { return b.part(12, LeastMemTable, 32<<20) }
 // Proposals returns the bytes of the changes that may wait for om's log. The largest request always fits.
 func (b Budget) Proposals() int64 { return b.part(8, 8<<20, 32<<20) }
 
-// Log returns the bytes of raft's log that om keeps in memory, if a journal on several disks replaces the log file.
+// Log returns the bytes of raft's log that om keeps in memory: as a cache, or instead of the log file if om has a
+// journal on several disks.
 func (b Budget) Log() int64 { return b.part(32, 1<<20, 32<<20) }
 
 // Runs returns the bytes in which a datanode collects concurrent uploads, so that hard disks read them with few seeks.
