@@ -19,6 +19,9 @@ type SharedReader interface {
 	ReadShared(p []byte, hold func() (release func())) (n int, err error)
 }
 
+// CopyReader is a body that knows whether its bytes are read from the store, as in a copy, and not sent by a client.
+type CopyReader interface{ FromStore() bool }
+
 // unsharedOverhead is the memory of a body that is not a SharedReader, in which it is hashed and encrypted.
 const unsharedOverhead = 256 << 10
 
@@ -92,6 +95,11 @@ func (s *bodySource) awaitFirstByte() error {
 	hasOwnBuffers := s.overhead() > 0 // for hashing and encryption
 	if hasOwnBuffers {
 		return nil // reading even one byte would fill those buffers
+	}
+	// The first byte of a copy would fetch a whole piece of its source. While the copy waits, that piece would take the
+	// memory from running copies, which would then count as slow senders, and fetch each piece several times.
+	if source, ok := s.body.(CopyReader); ok && source.FromStore() {
+		return nil
 	}
 	return s.peek()
 }

@@ -141,3 +141,29 @@ func TestAnOpenRequestIsNeverAcknowledged(t *testing.T) {
 		}
 	}
 }
+
+// countingSource is a body that counts its reads.
+type countingSource struct {
+	io.Reader
+	fromStore bool
+	reads     int
+}
+
+func (s *countingSource) FromStore() bool { return s.fromStore }
+
+func (s *countingSource) ReadShared(p []byte, _ func() func()) (int, error) {
+	s.reads++
+	return s.Read(p)
+}
+
+func TestACopyReadsNothingBeforeItHasMemory(t *testing.T) {
+	for fromStore, want := range map[bool]int{true: 0, false: 1} {
+		body := &countingSource{Reader: bytes.NewReader(make([]byte, 2*mib)), fromStore: fromStore}
+		if _, err := new(Client).newBodySource(body, 2*mib).readSmall(); err != nil {
+			t.Fatal(err)
+		}
+		if body.reads != want {
+			t.Errorf("with FromStore %t: got %d reads, want %d", fromStore, body.reads, want)
+		}
+	}
+}

@@ -149,6 +149,9 @@ func newBody(src io.Reader, c claims, maxSize int64) *Body {
 	return b
 }
 
+// FromStore reports whether the body is the source of a copy, and not sent by a client.
+func (b *Body) FromStore() bool { return b.fromStore }
+
 // Size returns the number of bytes that the body should have, -1 if the client did not specify
 // it.
 func (b *Body) Size() int64 { return b.claims.size }
