@@ -57,8 +57,8 @@ func TestEveryOperationHasAnAttack(t *testing.T) {
 
 // TestFlood sends each attack from many clients that do not read the bodies of their responses.
 //
-// Each API gets a store of its own, because all attacks together would exceed the administrator's daily limit for
-// changes of settings.
+// A user has a daily limit for changes of settings, which root needs to prepare later attacks. So each API gets a store
+// of its own, and each flood of a bucket's settings a user of its own.
 func TestFlood(t *testing.T) {
 	testenv.Long(t)
 	all := attacks()
@@ -76,7 +76,11 @@ func TestFlood(t *testing.T) {
 		for _, name := range namesByAPI[api] {
 			t.Run(name, func(t *testing.T) {
 				s := store.forTest(t)
-				s.flood(all[name](s))
+				c := all[name](s)
+				if strings.HasPrefix(name, "PutBucket") {
+					c.keys = s.newAdministrator()
+				}
+				s.flood(c)
 			})
 		}
 	}

@@ -63,7 +63,10 @@ func strangerAttacks() map[string]attack {
 }
 
 // TestPairs floods a store with two kinds of requests at once. Known pairs come first, and then random ones.
-func TestPairs(t *testing.T) { startStore(t, "", nil).floodWithPairs() }
+func TestPairs(t *testing.T) {
+	testenv.Long(t)
+	startStore(t, "", nil).floodWithPairs()
+}
 
 // The kernel also counts the buffers of sockets, and the program's code.
 func TestPairsInCgroup(t *testing.T) {

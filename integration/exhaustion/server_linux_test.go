@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -22,13 +23,15 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// call is a request of the administrator, who may use every operation.
+// call is a request of an administrator, who may use every operation.
 type call struct {
 	method, path, body string
-	headers            []string // pairs of a name and a value
-	service            string   // of the signature; "": s3
+	headers            []string        // pairs of a name and a value
+	service            string          // of the signature; "": s3
+	keys               aws.Credentials // empty: root's
 	unsigned           bool
 	refusal            int    // the expected status, if the operation cannot succeed in this store
 	meanwhile          func() // gives a stream something to send
@@ -127,7 +130,7 @@ func (s *server) client(c call) *s3raw.Client {
 		region = ""
 	}
 	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(c.body)))
-	keys := aws.Credentials{AccessKeyID: harness.RootUser, SecretAccessKey: harness.RootPassword}
+	keys := cmp.Or(c.keys, aws.Credentials{AccessKeyID: harness.RootUser, SecretAccessKey: harness.RootPassword})
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	client.Sign = func(r *http.Request) error {
 		r.Header.Set(s3raw.PayloadHash, hash)
@@ -136,8 +139,25 @@ func (s *server) client(c call) *s3raw.Client {
 	return client
 }
 
+// newAdministrator creates the user of this test with all rights, and returns its keys.
+func (s *server) newAdministrator() aws.Credentials {
+	const all = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}`
+	key := s.must(s.iam("CreateUser"), s.iam("PutUserPolicy", "PolicyDocument", all), s.iam("CreateAccessKey"))
+	return aws.Credentials{AccessKeyID: element(key, "AccessKeyId"), SecretAccessKey: element(key, "SecretAccessKey")}
+}
+
+// slowDown matches the code of that error in the responses of S3, IAM and the admin API.
+var slowDown = regexp.MustCompile(`Code(>|":")(SlowDown|Throttling)`)
+
+// send sends a request that prepares an attack. The requests of the previous flood count towards root's share of the
+// connections until the server has noticed that their clients are gone, so send repeats c after SlowDown, as SDKs do.
 func (s *server) send(c call) (string, error) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	defer cancel()
 	r := s3raw.Read(c.open(s.t.Context(), s.client(c)))
+	for slowDown.Match(r.Body) && ticks.Sleep(ctx, 100*time.Millisecond) {
+		r = s3raw.Read(c.open(s.t.Context(), s.client(c)))
+	}
 	if !c.expects(r.Status) {
 		return "", fmt.Errorf("%s %.60s: %.200v %.300s", c.method, c.path, r, r.Body)
 	}
