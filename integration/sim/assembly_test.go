@@ -137,7 +137,7 @@ func TestFinalRestorePointHasTheLastUpload(t *testing.T) {
 		acknowledged := make(chan bool, 1)
 		go func() { acknowledged <- a.upload("/bucket/last", body, 1) }()
 		time.Sleep(time.Second)
-		time.AfterFunc(5*time.Second, func() { // the upload ends during the stop
+		time.AfterFunc(3*time.Second, func() { // the upload ends within the five seconds for which a stop waits
 			_, err := sender.Write([]byte("x"))
 			sender.CloseWithError(err)
 		})
