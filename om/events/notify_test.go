@@ -258,6 +258,10 @@ func serveNATS(s *server, c net.Conn) {
 			if _, err := io.ReadFull(r, payload); err != nil {
 				return
 			}
+			if subject == "forbidden" { // as nats-server does, which keeps the connection open
+				_, _ = fmt.Fprintf(c, "-ERR 'Permissions Violation for Publish to %q'\r\n", subject)
+				continue
+			}
 			s.add(subject + " " + string(payload[:n]))
 		}
 	}
@@ -284,6 +288,17 @@ func TestNATS(t *testing.T) {
 	}
 	if want := `"key":"b"`; !strings.Contains(s.got[3], want) {
 		t.Errorf("the last message %q lacks %s", s.got[3], want)
+	}
+}
+
+// The server drops a message that the user may not publish, but still answers the ping that follows it.
+func TestNATSWithoutPermission(t *testing.T) {
+	n := target(t, "nats://"+startServer(t, serveNATS).l.Addr().String()+"/forbidden")
+	for range 2 {
+		err := n.Send(testContext(t), []Record{record("ObjectCreated:Put", "a")})
+		if want := "Permissions Violation"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want one with %q", err, want)
+		}
 	}
 }
 
