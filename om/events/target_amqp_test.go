@@ -15,12 +15,15 @@ import (
 type amqpServer struct {
 	unroutable atomic.Bool // no queue gets the messages
 	silent     atomic.Bool // messages are not confirmed
+	full       atomic.Bool // messages are rejected
 }
 
 // amqpConn is one connection.
 type amqpConn struct {
 	net.Conn
-	r *bufio.Reader
+	r         *bufio.Reader
+	mandatory bool // the flag of the message that is being published
+	transient bool // that message would not survive a restart of the server
 }
 
 // method sends a method frame.
@@ -55,7 +58,7 @@ func cutShort(b []byte) (string, []byte) { return string(b[1 : 1+b[0]]), b[1+b[0
 
 // serve records messages as "exchange routing-key body". The password must be "secret".
 func (a *amqpServer) serve(s *server, conn net.Conn) {
-	c := &amqpConn{conn, bufio.NewReader(conn)}
+	c := &amqpConn{Conn: conn, r: bufio.NewReader(conn)}
 	if _, err := c.r.Discard(len("AMQP\x00\x00\x09\x01")); err != nil {
 		return
 	}
@@ -70,6 +73,7 @@ func (a *amqpServer) serve(s *server, conn net.Conn) {
 		switch kind {
 		case 2: // header of a message
 			size = binary.BigEndian.Uint64(payload[4:])
+			c.transient = !isPersistent(payload[12:])
 			continue
 		case 3: // a part of its body
 			message += string(payload)
@@ -96,21 +100,38 @@ func (a *amqpServer) serve(s *server, conn net.Conn) {
 			c.method(channel, class, id+1)
 		case [2]uint16{60, 40}: // basic.publish
 			exchange, rest := cutShort(args[2:])
-			key, _ := cutShort(rest)
+			key, flags := cutShort(rest)
+			c.mandatory = flags[0]&1 != 0
 			message = exchange + " " + key + " "
 		}
 	}
 }
 
-// confirm accepts a message, or returns it to the sender.
+// isPersistent reports whether the properties of a message have the delivery mode 2. Of the properties that precede the
+// mode, it knows only the content type.
+func isPersistent(properties []byte) bool {
+	const hasContentType, hasDeliveryMode = 1 << 15, 1 << 12
+	flags, values := binary.BigEndian.Uint16(properties), properties[2:]
+	if flags&hasContentType != 0 {
+		_, values = cutShort(values)
+	}
+	return flags&hasDeliveryMode != 0 && values[0] == 2
+}
+
+// confirm accepts or rejects a message. As in RabbitMQ, a message that no queue gets is confirmed too, and only a
+// mandatory one is returned to the sender before that. A transient message is lost, as if the server had restarted.
 func (a *amqpServer) confirm(s *server, c *amqpConn, channel uint16, tag uint64, message string) {
 	if a.silent.Load() {
 		return
 	}
-	if a.unroutable.Load() {
+	if a.full.Load() {
+		c.method(channel, 60, 120, binary.BigEndian.AppendUint64(nil, tag), []byte{0}) // basic.nack
+		return
+	}
+	if a.unroutable.Load() && c.mandatory {
 		c.method(channel, 60, 50, []byte{1, 56}, short("NO_ROUTE"), short(""), short("")) // basic.return
 		c.frame(2, channel, append([]byte{0, 60}, make([]byte, 12)...))                   // without a body
-	} else {
+	} else if !a.unroutable.Load() && !c.transient {
 		s.add(message)
 	}
 	c.method(channel, 60, 80, binary.BigEndian.AppendUint64(nil, tag), []byte{0}) // basic.ack
@@ -127,7 +148,15 @@ func TestAMQPWithoutQueue(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "NO_ROUTE") {
 		t.Errorf("without a queue: got %v, want an error with %q", err, "NO_ROUTE")
 	}
+	if err := target(t, address+"&mandatory=false").SendRaw(testContext(t), []byte("{}")); err != nil {
+		t.Errorf("without a queue and with mandatory=false: got %v, want no error", err)
+	}
 	a.unroutable.Store(false)
+	a.full.Store(true)
+	if err := strict.SendRaw(testContext(t), []byte("{}")); err == nil {
+		t.Error("with a server that rejects the message: got no error, want one")
+	}
+	a.full.Store(false)
 	if err := strict.Send(testContext(t), []Record{record("ObjectCreated:Put", "b")}); err != nil {
 		t.Error(err)
 	}
