@@ -23,6 +23,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/clienttest"
 	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -30,6 +31,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/failcall"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/om/lifecycle"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -41,6 +43,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse/ssetest"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/admin"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
@@ -55,7 +58,7 @@ func TestEveryPair(t *testing.T) {
 		t.Run(scene.name, func(t *testing.T) {
 			t.Parallel()
 			samples := scene.samples
-			if testenv.Quick() {
+			if testenv.Race {
 				samples = slices.DeleteFunc(slices.Clone(samples), func(s sample) bool { return !s.short })
 			}
 			if len(samples) == 0 {
@@ -124,7 +127,7 @@ type sample struct {
 	zippedAs  string // the body is sent as the file of this name in a zip file
 	encrypted bool   // the body is encrypted as in MinIO's admin API
 	user      string // "": root
-	short     bool   // the short tests run the pairs of these samples
+	short     bool   // the race detector sees the pairs of these samples
 
 	// A request of the setup can define a variable, as the first group of the pattern in its response.
 	defines, pattern string
@@ -141,6 +144,11 @@ type scene struct {
 
 	hasLifecycle bool // the scene runs on a bareOM, in open mode
 	hasTargets   bool // $remote is another store, with the buckets target0 to target2
+	hasVault     bool // the gateways use Vault, which has the key k
+
+	// These are for TestEveryFailedCall.
+	reads       []sample // further requests that change nothing
+	mustSucceed bool     // each sample succeeds directly after the setup
 }
 
 const (
@@ -254,6 +262,7 @@ type stage struct {
 	variables map[string]string
 	plays     int
 	succeeded map[string]bool // by the name of a sample
+	calls     failcall.Calls  // of the gateways to om, the datanodes, Vault and $remote
 }
 
 func newStage(t *testing.T, scene scene) *stage {
@@ -263,14 +272,14 @@ func newStage(t *testing.T, scene scene) *stage {
 	if cfg.ClusterKeys, err = sse.ParseKeyring([]byte("key:" + strings.Repeat("A", 43) + "=")); err != nil {
 		t.Fatal(err)
 	}
+	if scene.hasVault {
+		cfg.KMS = vaultBehind(t, &s.calls, ssetest.Vault(t, false, "k"))
+	}
 	var om client.Submitter
 	var network rpc.ClientOptions
 	if scene.hasLifecycle {
 		s.node = nodetest.Open(t)
 		om = bareOM{s.node}
-		if _, err := s.node.Change(t.Context(), ompb.New(&ompb.SetFeatureLevel{Level: ompb.FeatureLevel})); err != nil {
-			t.Fatal(err)
-		}
 	} else {
 		dir := testenv.FastTempDir(t)
 		cluster := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(dir))
@@ -289,7 +298,7 @@ func newStage(t *testing.T, scene scene) *stage {
 	}
 	for i := range s.gateways {
 		nodes := dnclient.NewPool(dnclient.Options{RPC: network})
-		store := client.New(interruptedOM{om}, nodes, client.DefaultConfig())
+		store := clienttest.Behind(&s.calls, interruptedOM{om}, nodes)
 		t.Cleanup(func() { _ = errors.Join(store.Close(), nodes.Close()) })
 		if s.gateways[i], err = s3g.Handler(cfg, store, zerolog.Nop()); err != nil {
 			t.Fatal(err)
@@ -300,7 +309,7 @@ func newStage(t *testing.T, scene scene) *stage {
 	}
 	if scene.hasTargets {
 		remote := ozonetest.Start(t).Endpoint()
-		s.variables["$remote"] = strings.TrimPrefix(remote, "http://")
+		s.variables["$remote"] = strings.TrimPrefix(s.calls.Proxy(t, remote), "http://")
 		for n := range 3 {
 			s3raw.New(remote).MustPut(t, fmt.Sprint("/target", n), nil)
 		}
