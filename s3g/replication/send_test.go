@@ -417,3 +417,21 @@ func TestPartsCoverAHugeObject(t *testing.T) {
 		}
 	}
 }
+
+// A target may take "/key" and "key__XLDIR__" for other keys. Then nothing is written, which would hit another object.
+func TestNothingIsSentToAnotherKeyOrAgainstTheRule(t *testing.T) {
+	named := func(key string) func(*scene) { return func(s *scene) { s.change.Key = key } }
+	onlyPublic := func(s *scene) { s.target.Rules[0].Tags = map[string]string{"public": "yes"} }
+	tagged := func(value string) func(*scene) {
+		return func(s *scene) { s.object.Meta.Tags = map[string]string{"public": value} }
+	}
+	checkScenes(t, []sceneCase{
+		{"a marker with a slash", "failed", preparations{(*scene).newMarker, named("/key")}},
+		{"an object with MinIO's suffix", "failed", preparations{named("key__XLDIR__")}},
+		{"a deletion with that suffix", "done", preparations{(*scene).deleted, named("key__XLDIR__")}},
+		{"a deletion after a failed test of the key", "failed",
+			preparations{(*scene).deleted, named("/key"), targetAnswers("begin", 403)}},
+		{"an object with the tag of the rule", "PUT done", preparations{onlyPublic, tagged("yes")}},
+		{"an object that has lost that tag", "done", preparations{onlyPublic, tagged("no")}},
+	})
+}
