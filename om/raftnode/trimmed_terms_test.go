@@ -60,9 +60,15 @@ func withTestCopy(t *testing.T, om3IsLate bool, diverged func(error)) (c *cluste
 	return c, copied
 }
 
-func TestSnapshotOfATestCopyIsRefused(t *testing.T) { refusesTestCopy(t, false) }
+func TestSnapshotOfATestCopyIsRefused(t *testing.T) {
+	testenv.Medium(t)
+	refusesTestCopy(t, false)
+}
 
-func TestTestCopyThatHasInstalledASnapshotIsRefused(t *testing.T) { refusesTestCopy(t, true) }
+func TestTestCopyThatHasInstalledASnapshotIsRefused(t *testing.T) {
+	testenv.Medium(t)
+	refusesTestCopy(t, true)
+}
 
 func refusesTestCopy(t *testing.T, om3IsLate bool) {
 	simnet.Run(t, func(t *testing.T) {
