@@ -30,6 +30,8 @@ type cluster struct {
 	disks []*disk
 	flaky bool // orders are late or fail, and answers of raft get lost
 
+	judgeRound func(error) // if set, it decides which results of a round fail the test
+
 	log     map[uint64]*ompb.ContainerInfo
 	listed  map[uint64]blockSet // by container
 	inside  map[uint64][]uint64 // buckets by container
@@ -269,7 +271,9 @@ func (c *cluster) tick() {
 	}
 	if c.repl.Due(c.now, c.looked) {
 		c.looked = c.now
-		if err := c.repl.round(context.Background(), c.now); err != nil && !c.flaky {
+		if err := c.repl.round(context.Background(), c.now); c.judgeRound != nil {
+			c.judgeRound(err)
+		} else if err != nil && !c.flaky {
 			c.Fatalf("round: %v", err)
 		}
 		c.audit.compare(c.T)
