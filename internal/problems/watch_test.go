@@ -1,7 +1,9 @@
 package problems
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -38,5 +40,51 @@ func TestLogHasTheBeginningAndTheEnd(t *testing.T) {
 				t.Errorf("%s: got %q, want %q", name, got, c.want)
 			}
 		})
+	}
+}
+
+// During an outage the status shows little else. What was known stays, except for an earlier outage.
+func TestWhatAnOutageKeeps(t *testing.T) {
+	watch := NewWatch(zerolog.Nop())
+	for _, status := range []string{"disks-lost@a", "metadata-unavailable", "status-unknown"} {
+		if !watch.Observe(&ompb.ClusterStatus{Problems: parse(status)}) {
+			t.Errorf("%s: a problem waits to be logged: got false, want true", status)
+		}
+	}
+	var got []Kind
+	for _, p := range watch.present {
+		got = append(got, Kind(p.Kind))
+	}
+	slices.Sort(got)
+	if want := []Kind{DisksLost, StatusUnknown}; !slices.Equal(got, want) {
+		t.Errorf("got the problems %q, want %q", got, want)
+	}
+}
+
+// Alerts that read the log go by its levels.
+func TestLevelOfTheLogIsTheSeverity(t *testing.T) {
+	for kind, want := range map[Kind]string{ObjectsUnreadable: `"level":"error"`, DisksSlow: `"level":"warn"`} {
+		synctest.Test(t, func(t *testing.T) {
+			var log strings.Builder
+			watch := NewWatch(zerolog.New(&log))
+			for range 2 {
+				watch.Observe(&ompb.ClusterStatus{Problems: []*ompb.Problem{kind.Of("the item")}})
+				time.Sleep(beginsAfter)
+			}
+			for _, want := range []string{want, "the item"} {
+				if !strings.Contains(log.String(), want) {
+					t.Errorf("%s: got the log %s, want %s in it", kind, &log, want)
+				}
+			}
+		})
+	}
+}
+
+func TestOneServerGetsItsOwnAdvice(t *testing.T) {
+	for _, entry := range Catalogue() {
+		want := cmp.Or(entry.AdviceForOneServer.Text, entry.Advice.Text)
+		if got := (Found{Kind: entry.Kind, OneServer: true}).Problem().Action; got != strings.TrimSpace(want) {
+			t.Errorf("%s: got the advice %q, want %q", entry.Kind, got, want)
+		}
 	}
 }
