@@ -84,6 +84,11 @@ func TestNameServersMayBeSlowerThanEveryCaller(t *testing.T) {
 		return c.Close()
 	}
 	testenv.Eventually(t, "a connection", func() bool { return dial() == nil })
+	// The last dial may have begun another look-up, which would look like a leak if this test is the last to run.
+	testenv.Eventually(t, "the end of the look-ups", func() bool {
+		_, running := late.running.Load("node.test.:" + port)
+		return !running
+	})
 }
 
 func TestLastAnswerOutlastsTheNameServers(t *testing.T) {
