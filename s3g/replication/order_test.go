@@ -151,6 +151,28 @@ func TestUndoArrives(t *testing.T) {
 	}
 }
 
+// TestUncoveredVersionArrives: the second undo puts the null version back in place of the null delete marker, but below
+// the copy that the first undo has made. That copy becomes current, although the undo has not written it.
+func TestUncoveredVersionArrives(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(false), openOzone(t).create(false)
+	from.replicateTo(to.url)
+	from.put("key", "first")
+	undo := from.snapshot()
+	check(t, from.s3.SuspendVersioning(from.ctx, bucket))
+	from.put("key", "second")
+	undo()
+	versions := from.versions("key")
+	from.remove("key", versions[len(versions)-1].VersionID)
+	from.remove("key", "")
+	from.settle(0)
+	to.wantCurrent(map[string]string{"key": ""})
+
+	undo()
+	from.settle(0)
+	to.wantCurrent(map[string]string{"key": "first"})
+}
+
 // TestClockIsSetBack: versions that follow one from the future are current at the target too, whether they were
 // written before the rule or after it.
 func TestClockIsSetBack(t *testing.T) {
