@@ -40,7 +40,8 @@ func (c *call) overwritesAtTarget(bucket *ompb.BucketInfo, target *ompb.Replicat
 	if !applied.reusesID() {
 		return false
 	}
-	if getsAllVersions(target) || !c.req.GetRestoreKeys().GetMarksUncovered() {
+	marksUncovered := c.req.GetRestoreKeys().GetMarksUncovered() && FeatureLevel(c.tx) >= ompb.UncoveredVersionLevel
+	if getsAllVersions(target) || !marksUncovered {
 		return true
 	}
 	// An undo can put the null version back below others. A target of current objects never gets that version.

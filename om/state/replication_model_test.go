@@ -264,10 +264,16 @@ func TestDeletedBucketLeavesNoTarget(t *testing.T) {
 
 // The second undo puts the null version back at its old place, instead of the null delete marker. That uncovers the
 // copy that the first undo has made, while a target of current objects has deleted the key. In the log of an earlier
-// build, that undo must still mark nothing.
+// build, and beside an om of an earlier release, that undo must still mark nothing.
 func TestUndoThatUncoversAVersionIsMarked(t *testing.T) {
-	for marks, wantObjects := range map[bool]int{true: 1, false: 0} {
-		m := undoMachine(t)
+	for _, c := range []struct {
+		level       uint32
+		marks       bool
+		wantObjects int
+	}{{ompb.FeatureLevel, true, 1}, {ompb.FeatureLevel, false, 0}, {4, true, 0}} {
+		m := testMachineAtLevel(t, c.level)
+		m.must(ompb.New(&ompb.InitCluster{ClusterId: "c", FeatureLevel: c.level}))
+		m.must(configureHistory(time.Hour))
 		s := m.replicate("bkt", false)
 		m.put("bkt", "k", 1)
 		at := m.thisState()
@@ -280,12 +286,12 @@ func TestUndoThatUncoversAVersionIsMarked(t *testing.T) {
 		m.must(remove("bkt", "k"))
 		s.catchUp(m)
 		undo := restoreKeys(ref("bkt"), m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at}).Steps)
-		undo.GetRestoreKeys().MarksUncovered = marks
+		undo.GetRestoreKeys().MarksUncovered = c.marks
 		m.must(undo)
 		s.catchUp(m)
-		if marks {
+		if c.wantObjects > 0 {
 			s.compare(m)
 		}
-		wantEqual(t, "objects at the target", len(s.copies), wantObjects)
+		wantEqual(t, "objects at the target", len(s.copies), c.wantObjects)
 	}
 }
