@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -56,14 +55,12 @@ func runAll(ctx context.Context, out io.Writer, flags []string) error {
 	if err != nil {
 		return err
 	}
-	// A tool that was missing may have been installed since.
-	maps.DeleteFunc(earlier.ended, func(_ id, action string) bool { return action == "skip" })
 	r := fullRun{results: earlier, tests: tests, flags: flags, log: log, out: out, began: time.Now()}
 	if len(r.ended) > 0 {
 		fmt.Fprintf(out, "Continuing an interrupted run. To start again instead, delete %s.\n", log.Name())
 	}
 
-	// A panic ends all tests of its package, so the others get a further process, for as long as that helps.
+	// A panic or a timeout ends its package, so the tests that had not begun get a further process.
 	for before := -1; len(r.openFolders()) > 0 && len(r.ended) != before; {
 		before = len(r.ended)
 		err := r.goTest(ctx)
@@ -182,6 +179,7 @@ func (r *fullRun) printProgress(e event) {
 func (r *fullRun) summarize() error {
 	fmt.Fprintln(r.out)
 	r.printSkipped(r.out)
+	r.printInterrupted(r.out)
 	r.printReasons(r.out)
 	failures := r.with("fail")
 	for _, test := range failures {

@@ -23,11 +23,14 @@ func note(t *testing.T) {
 
 func TestFails(t *testing.T)  { note(t); t.Error("got 1, want 2") }
 func TestPanics(t *testing.T) { note(t); panic("oh") }
+func TestCrashes(t *testing.T) { note(t); go func() { panic("in a server") }(); time.Sleep(time.Minute) }
 func TestSkips(t *testing.T)  { note(t); t.Skip("it needs a flag") }
+func TestTools(t *testing.T)  { note(t); t.Run("real", func(t *testing.T) { t.Skip("it needs a tool") }) }
 func TestWaits(t *testing.T) {
 	_, isFirstRun := os.LookupEnv("WAIT")
 	note(t)
 	if isFirstRun {
+		t.Log("still waiting")
 		time.Sleep(time.Minute)
 	}
 }
@@ -59,7 +62,7 @@ func TestFullRunGoesOnAfterFailuresAndInterruptions(t *testing.T) {
 	testenv.Eventually(t, "the log has TestWaits", func() bool {
 		logs, _ := filepath.Glob("bin/test-all-*.json")
 		text, _ := os.ReadFile(strings.Join(logs, ""))
-		return strings.Contains(string(text), "TestWaits") && strings.Contains(started(), "TestWaits")
+		return strings.Contains(string(text), "still waiting")
 	})
 	interrupt()
 	if err := <-ended; err == nil {
@@ -71,13 +74,18 @@ func TestFullRunGoesOnAfterFailuresAndInterruptions(t *testing.T) {
 	if err := runAll(t.Context(), &out, nil); err == nil {
 		t.Error("the failures before the interruption are forgotten")
 	}
-	if got, want := started(), "TestFails TestPanics TestSkips TestWaits TestSkips TestWaits TestPasses "; got != want {
-		t.Errorf("these tests have started: %q, want %q", got, want)
+	const wantStarted = "TestFails TestPanics TestCrashes TestSkips TestTools TestWaits TestWaits TestPasses "
+	if got := started(); got != wantStarted {
+		t.Errorf("these tests have started: %q, want %q", got, wantStarted)
 	}
 	for _, want := range []string{
 		"Skipped: it needs a flag\n    ./sample TestSkips\n",
+		"Skipped: it needs a tool\n    ./sample TestTools/real\n",
+		"Interrupted, and run again: ./sample TestWaits\n",
+		"still waiting",
 		"got 1, want 2",
-		"Failed: ./sample TestFails\nFailed: ./sample TestPanics\n2 passed, 2 failed, 1 skipped\n",
+		"panic: in a server",
+		"Failed: ./sample TestCrashes\nFailed: ./sample TestFails\nFailed: ./sample TestPanics\n3 passed, 3 failed, 1 skipped\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q:\n%s", want, &out)

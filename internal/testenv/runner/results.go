@@ -24,6 +24,8 @@ type id struct{ folder, name string }
 
 func (i id) String() string { return strings.TrimSpace(i.folder + " " + i.name) }
 
+func (i id) compare(other id) int { return strings.Compare(i.String(), other.String()) }
+
 func (i id) isTopLevel() bool { return i.name != "" && !strings.Contains(i.name, "/") }
 
 // event is a line of "go test -json".
@@ -40,13 +42,22 @@ func (e event) id() id {
 
 // results has what one or more runs of "go test -json" have reported.
 type results struct {
-	ended    map[id]string   // pass, fail or skip
-	messages map[id][]string // the last maxLines
+	running     map[id]bool       // begun, and neither paused nor ended
+	ended       map[id]string     // pass, fail or skip
+	messages    map[id][]string   // the last maxLines
+	crashes     map[string]string // by folder: the first line of its last panic
+	interrupted map[id][]string   // the messages of the tests that an interruption has cut off
 }
 
 // readResults reads a file with the output of "go test -json".
 func readResults(file string) (results, error) {
-	r := results{ended: map[id]string{}, messages: map[id][]string{}}
+	r := results{
+		running:     map[id]bool{},
+		ended:       map[id]string{},
+		messages:    map[id][]string{},
+		crashes:     map[string]string{},
+		interrupted: map[id][]string{},
+	}
 	text, err := os.ReadFile(file)
 	for line := range bytes.Lines(text) {
 		r.add(line)
@@ -59,6 +70,7 @@ func (r results) add(line []byte) (e event) {
 	if json.Unmarshal(line, &e) != nil {
 		return event{} // an interruption has cut the line
 	}
+	r.trackRunning(e)
 	test := e.id()
 	if r.ended[test] == "fail" {
 		return e
@@ -75,6 +87,41 @@ func (r results) add(line []byte) (e event) {
 	return e
 }
 
+// trackRunning finds the tests for which go test reports no result, because their process has ended. If the process has
+// crashed or timed out, its running tests have failed: nobody can tell which of them is to blame.
+func (r results) trackRunning(e event) {
+	source := e.id()
+	switch {
+	case strings.HasPrefix(e.Output, "panic: ") || strings.HasPrefix(e.Output, "fatal error: "):
+		r.crashes[source.folder] = e.Output
+	case e.Action == "run" || e.Action == "cont":
+		r.running[source] = true
+	case source.name != "" && slices.Contains([]string{"pause", "pass", "fail", "skip"}, e.Action):
+		delete(r.running, source)
+	case e.Action == "fail":
+		for _, test := range r.takeRunning(source.folder) {
+			r.ended[test] = "fail"
+			r.messages[test] = []string{"    its package ended while it ran\n", r.crashes[source.folder]}
+		}
+	case e.Action == "start":
+		delete(r.crashes, source.folder)
+		for _, test := range r.takeRunning(source.folder) {
+			r.interrupted[test] = r.messages[test]
+		}
+	}
+}
+
+// takeRunning returns the running tests of a folder, and forgets that they run.
+func (r results) takeRunning(folder string) (tests []id) {
+	for test := range r.running {
+		if test.folder == folder {
+			tests = append(tests, test)
+			delete(r.running, test)
+		}
+	}
+	return tests
+}
+
 // isMessage reports whether the test has written a line itself, rather than a server or the test runner.
 func isMessage(line string) bool {
 	line = strings.TrimSpace(line)
@@ -88,7 +135,7 @@ func isMessage(line string) bool {
 
 // with returns the tests, subtests and packages that have ended with an action, in order.
 func (r results) with(action string) []id {
-	all := slices.SortedFunc(maps.Keys(r.ended), func(a, b id) int { return strings.Compare(a.String(), b.String()) })
+	all := slices.SortedFunc(maps.Keys(r.ended), id.compare)
 	return slices.DeleteFunc(all, func(test id) bool { return r.ended[test] != action })
 }
 
@@ -98,6 +145,13 @@ func (r results) printReasons(w io.Writer) {
 		if test.name != "" {
 			fmt.Fprintf(w, "%s failed:\n%s", test, strings.Join(r.messages[test], ""))
 		}
+	}
+}
+
+// printInterrupted prints the tests that have begun twice. The first time, they may have hung or reported an error.
+func (r results) printInterrupted(w io.Writer) {
+	for _, test := range slices.SortedFunc(maps.Keys(r.interrupted), id.compare) {
+		fmt.Fprintf(w, "Interrupted, and run again: %s\n%s", test, strings.Join(r.interrupted[test], ""))
 	}
 }
 
