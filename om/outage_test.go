@@ -2,6 +2,7 @@ package om
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -171,6 +172,22 @@ func TestWrongSettingsOfOneOM(t *testing.T) {
 			t.Errorf("opened %v, want an error", s)
 		} else if !strings.Contains(err.Error(), "belongs to several metadata servers") {
 			t.Errorf("Open: got %v, want an error with %q", err, "belongs to several metadata servers")
+		}
+	})
+}
+
+// A rolling restart stops the next om as soon as this one is ready, and the group would then have lost two.
+func TestFollowerThatCannotReadItsFolderIsNotReady(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.form()
+		g.lead("om1")
+		g.until("om2 is ready", func() bool { return g.servers["om2"].Ready() == nil })
+		if err := os.Remove(filepath.Join(g.configs["om2"].Dir, "om.id")); err != nil {
+			t.Fatal(err)
+		}
+		if err := g.servers["om2"].Ready(); err == nil || !strings.Contains(err.Error(), "lost its folder") {
+			t.Errorf("got %v, want an error about the folder", err)
 		}
 	})
 }

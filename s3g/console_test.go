@@ -158,6 +158,8 @@ func TestConsoleIsolation(t *testing.T) {
 			t.Errorf("%s %v: status = %v, want %v: %.300s", c.op, c.header, status, c.status, body)
 		case strings.HasPrefix(policy, "sandbox ") != c.sandbox:
 			t.Errorf("%s %v: got the policy %q, want a sandbox: %t", c.op, c.header, policy, c.sandbox)
+		case !c.sandbox && strings.HasPrefix(path, "/bucket/") && h.Get("X-Content-Type-Options") != "nosniff":
+			t.Errorf("%s %v: without a sandbox, the browser must not guess another type: %v", c.op, c.header, h)
 		case strings.Contains(policy, "allow-same-origin"):
 			t.Errorf("%s %v: the policy must not contain %q: %s", c.op, c.header, "allow-same-origin", policy)
 		}

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
+	"crypto/x509"
 	"encoding/base64"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -829,4 +831,25 @@ func expect(t testing.TB, method, url, body string, status int, code string, hea
 		t.Errorf("%s %s %v: body = %q, want the code %s", method, url[strings.LastIndex(url, "/"):], header, text, code)
 	}
 	return h, text
+}
+
+func TestAuditWebhookTrustsPrivateAuthorities(t *testing.T) {
+	webhook := httptest.NewTLSServer(nil)
+	webhook.Close() // only its certificate is needed
+	settings := conf.Default()
+	folder := t.TempDir()
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: webhook.Certificate().Raw})
+	if err := os.WriteFile(filepath.Join(folder, "webhook.crt"), certificate, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := settings.Set("mini.tls.authorities.dir", folder, "test"); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := s3g.FromConf(settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := webhook.Certificate().Verify(x509.VerifyOptions{Roots: cfg.Audit.Authorities}); err != nil {
+		t.Error(err)
+	}
 }

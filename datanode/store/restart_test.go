@@ -448,3 +448,21 @@ func TestAnAbandonedChunkStaysUntilACheckpoint(t *testing.T) {
 	must(t, vfs.WriteFile(d.mem, firstLog+".log", d.file(firstLog + ".log")[:synced]))
 	d.killed().has(2)
 }
+
+func TestAnAbandonedChunkIsFreedAfterACheckpoint(t *testing.T) {
+	d := startOn(t, vfstest.NewMem(0))
+	abandoned := pool[:unit]
+	must(t, d.Write(ctx, chunkReq(block(1, 1), 0, abandoned), abandoned))
+	d.put(2)
+	isInLog := func() bool { return bytes.Contains(d.file(firstLog+".log"), abandoned[unit/2:][:100]) }
+	if !isInLog() {
+		t.Fatal("the chunk has not reached the log")
+	}
+	must(t, d.Maintain(ctx, time.Now().AddDate(0, 0, 1))) // gives the block up
+	must(t, d.CloseContainer(ctx, 1))                     // writes a checkpoint
+	must(t, d.Maintain(ctx, time.Now()))
+	if isInLog() {
+		t.Error("the log still has the chunk")
+	}
+	d.killed().has(2)
+}

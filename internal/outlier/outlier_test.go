@@ -205,6 +205,9 @@ func TestQueueOfSmallReadsIsNotSlow(t *testing.T) {
 		if s.IsSlow("a") {
 			t.Error("a disk with 100 reads a second is slow")
 		}
+		if tests := s.tested.Load(); tests > 0 {
+			t.Errorf("got %d tests, want none", tests)
+		}
 	})
 }
 

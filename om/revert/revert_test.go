@@ -2,12 +2,14 @@ package revert
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/truetime"
@@ -55,6 +57,11 @@ func TestFloodOfSettingsEnds(t *testing.T) {
 
 // withHeldVersion returns a service whose store has one version, which the access key "stolen" holds.
 func withHeldVersion(t *testing.T, ref *ompb.BucketRef) *Service {
+	return afterWrite(t, ref, ompb.New(&ompb.CommitKey{Ref: ref, Key: "held", LegalHold: true}))
+}
+
+// afterWrite returns a service whose store has a bucket with object lock, and one write of the access key "stolen".
+func afterWrite(t *testing.T, ref *ompb.BucketRef, write *ompb.Request) *Service {
 	db, err := table.Open(t.TempDir(), table.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +76,7 @@ func withHeldVersion(t *testing.T, ref *ompb.BucketRef) *Service {
 	for i, req := range []*ompb.Request{
 		ompb.New(&ompb.SetFeatureLevel{Level: ompb.FeatureLevel}),
 		ompb.New(&ompb.CreateBucket{Volume: ref.Volume, Bucket: ref.Bucket, S3: true, ObjectLock: true}),
-		ompb.New(&ompb.CommitKey{Ref: ref, Key: "held", LegalHold: true}),
+		write,
 	} {
 		req.User, req.AccessKey, req.TimeNs, req.Entropy = "app", "stolen", now.UnixNano(), make([]byte, 16)
 		req.EarliestNs = now.Add(-time.Hour).UnixNano() // as after a restart
@@ -118,5 +125,27 @@ func TestReleaseIsAudited(t *testing.T) {
 				t.Errorf("log: got %q, want it to contain %q", got, want)
 			}
 		}
+	}
+}
+
+func TestEveryLockKeepsObjectLockOn(t *testing.T) {
+	ref := &ompb.BucketRef{Volume: "vol", Bucket: "photos"}
+	retention := &ompb.Retention{Mode: "GOVERNANCE", UntilNs: time.Now().Add(time.Hour).UnixNano()}
+	for name, c := range map[string]struct {
+		write *ompb.Request
+		want  error
+	}{
+		"a version":          {ompb.New(&ompb.CommitKey{Ref: ref, Key: "k"}), nil},
+		"a held version":     {ompb.New(&ompb.CommitKey{Ref: ref, Key: "k", LegalHold: true}), ozerr.KeyLocked},
+		"a retained version": {ompb.New(&ompb.CommitKey{Ref: ref, Key: "k", Retention: retention}), ozerr.KeyLocked},
+		"an upload":          {ompb.New(&ompb.CreateUpload{Ref: ref, Key: "k"}), nil},
+		"a held upload":      {ompb.New(&ompb.CreateUpload{Ref: ref, Key: "k", LegalHold: true}), ozerr.KeyLocked},
+		"a retained upload":  {ompb.New(&ompb.CreateUpload{Ref: ref, Key: "k", Retention: retention}), ozerr.KeyLocked},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if err := afterWrite(t, ref, c.write).checkNothingLocked(ref); !errors.Is(err, c.want) {
+				t.Errorf("got %v, want %v", err, c.want)
+			}
+		})
 	}
 }

@@ -57,6 +57,21 @@ func TestExactUndoRemovesAForgedVersionOfADeletedKey(t *testing.T) {
 	}
 }
 
+// The null version has an empty id, which in other requests names the current version: here the forged one.
+func TestExactUndoPutsTheNullVersionBackBesideAForgedOne(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "k", 10)
+	m.must(setVersions("bkt", enabled))
+	at := m.thisState()
+	want := m.versionsOf()
+	m.must(by("mallory", removeVersion("bkt", "k", nullVersion)))
+	m.must(by("mallory", copied{date: 5, local: 1}.request()))
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
+	if got := m.versionsOf(); !slices.Equal(got, want) {
+		t.Errorf("the versions are %v, want %v", got, want)
+	}
+}
+
 func TestExactUndoFailsForALockedCopy(t *testing.T) {
 	m := versionedMachine(t)
 	m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{}}))

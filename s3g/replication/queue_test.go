@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -97,5 +98,42 @@ func TestFailureOfMergedChangesReachesOMForEach(t *testing.T) {
 		t.Errorf("len(b.finished) = %v, want 3", len(b.finished))
 	case slices.ContainsFunc(b.finished, sent):
 		t.Errorf("got the results %+v, want an error in each", b.finished)
+	}
+}
+
+// lastingFailure is om with one failed change, which stays in its list.
+type lastingFailure struct{ *scene }
+
+func (lastingFailure) ListUnsent(_ context.Context, t *client.Target, failed bool,
+	after []byte) (client.Target, []client.Unsent, error) {
+	target := *t
+	target.Failed = 1
+	if !failed || after != nil {
+		return target, nil, nil
+	}
+	return target, []client.Unsent{{Key: "key", Written: true, Position: []byte{1}, Error: "refused"}}, nil
+}
+
+func (lastingFailure) FinishUnsent(context.Context, *client.Target, []client.Unsent) error {
+	return nil
+}
+
+func TestFailedChangeIsRetriedOnceInEachInterval(t *testing.T) {
+	s := newScene()
+	s.status["PUT"] = http.StatusForbidden
+	q := &queue{sender: s.connect(t), slots: make(chan struct{}, 1), byKey: map[string]*keyChanges{}}
+	q.Store = lastingFailure{s}
+	q.target.Load().Enabled = true
+	for interval := 1; interval <= 3; interval++ {
+		q.nextRetry = time.Time{}
+		for range 4 {
+			if _, err := q.step(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			q.workers.Wait()
+		}
+		if len(s.writes) != interval {
+			t.Fatalf("after %d intervals, got the writes %v", interval, s.writes)
+		}
 	}
 }

@@ -218,6 +218,14 @@ func TestAdminOnACluster(t *testing.T) {
 	wantEqual(t, "datanodes of the first container", len(list[0].Datanodes), 3)
 }
 
+func TestFreonWritesTheCopiesThatAreAskedFor(t *testing.T) {
+	om := ozonetest.Start(t, ozonetest.Datanodes(3)).OMAddress()
+	for _, copies := range []string{"ONE", "THREE"} {
+		must(t, om, "freon", "ockg", "-n", "1", "-p", copies, "-r", copies, "-s", "1MB")
+		wantContains(t, must(t, om, "sh", "key", "info", "/vol1/bucket1/"+copies+"/0"), `"replicationFactor" : "`+copies)
+	}
+}
+
 type containerFields struct {
 	ContainerID uint64
 	State       string
