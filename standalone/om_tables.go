@@ -137,14 +137,17 @@ func (p *journalOM) findTablesOfLastRun(ctx context.Context, candidates []*disks
 	return tablesLocation{}, false
 }
 
-// checkDisk tests a disk with a small write, and marks the disk as failed if the write fails. It also returns an error
-// if the disk hangs or is already out of use.
+// checkDisk marks a disk as failed if it is no longer mounted, or if a small write fails. It also returns an error if
+// the disk hangs or is already out of use.
 func checkDisk(ctx context.Context, set *disks.Set, d *disks.Disk) error {
 	return set.Do(ctx, d, func() error {
 		if err := d.Ended(); err != nil {
 			return err
 		}
-		err := checkWritable(d.Path, atomicfile.Sync) // a disk that is merely full passes
+		err := set.CheckStillMounted(d) // the bare mount point would pass the write
+		if err == nil {
+			err = checkWritable(d.Path, atomicfile.Sync) // a disk that is merely full passes
+		}
 		if err != nil {
 			d.Fail(err)
 		}

@@ -134,6 +134,31 @@ func TestReinstalledMachineServesNoPlainHTTP(t *testing.T) {
 	})
 }
 
+// om fails at its next write, and starts again before the watch of the disks has noticed the unmount.
+func TestOMDoesNotRestartOnABareMountPoint(t *testing.T) {
+	testenv.Medium(t)
+	for name, moveIn := range map[string]func(*assembly){
+		"data disk": (*assembly).moveIn,
+		"SSD":       (*assembly).moveInWithSSDs,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMachines(t, []int{2, 2, 2}, func(a *assembly) {
+				moveIn(a)
+				time.Sleep(30 * time.Second) // all oms vote
+				for _, machine := range a.machineNames() {
+					folder := filepath.Dir(a.running[machine].boot.om.Load().dir)
+					a.unmount(folder)
+					a.write()
+					time.Sleep(30*time.Second + 700*time.Millisecond) // the next unmount meets the watch at another time
+					if entries, err := os.ReadDir(folder); err != nil || len(entries) > 0 {
+						a.violation("the mount point %s has %v (%v), want nothing", folder, entries, err)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestLateDisksAreWaitedFor(t *testing.T) {
 	testenv.Long(t)
 	withEachLayout(t, func(a *assembly) {

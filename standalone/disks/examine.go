@@ -332,7 +332,7 @@ func (d *Disk) watch() {
 		defer d.watching.Store(false)
 		switch {
 		case isInUse && d.hasLostFolder(before):
-			d.Fail(fmt.Errorf("its files are gone; is it mounted at %s?", d.mount))
+			d.Fail(d.errFolderLost())
 			d.requestExamination()
 		case !isInUse && d.mayHaveBecomeUsable(before, wasEverUsed):
 			d.requestExamination()
@@ -340,6 +340,26 @@ func (d *Disk) watch() {
 			d.measureSpace()
 		}
 	}()
+}
+
+// CheckStillMounted returns an error if the folder of a disk in use, or a Folder, is no longer on its disk. Run notices
+// that only in its next round, and until then files would go to the file system underneath. Call it within Do.
+func (s *Set) CheckStillMounted(d *Disk) error {
+	if d.ID() == "" { // a Folder has no files of the Set by which to recognise it
+		return CheckMounted(d.Path, s.opts.Fstab)
+	}
+	d.mu.Lock()
+	before := d.stat
+	d.mu.Unlock()
+	if !d.hasLostFolder(before) {
+		return nil
+	}
+	d.requestExamination() // takes place once the caller has marked the disk as failed
+	return d.errFolderLost()
+}
+
+func (d *Disk) errFolderLost() error {
+	return fmt.Errorf("its files are gone; is it mounted at %s?", d.mount)
 }
 
 // requestExamination marks the folder as changed, so that Set.Run examines it again.
