@@ -31,8 +31,8 @@ func (s *Set) checkAutomaticJoin(disk *Disk, replacedID string, whyNotMember err
 		return errVacated
 	case looksEmpty:
 		return s.checkFitAsNewDisk(disk, current.Members)
-	case !hasLabel && replacedID != "": // this may be the missing disk itself
-		return s.checkAddable(disk)
+	case !hasLabel && replacedID != "": // this may be the missing disk itself, unless that disk is not mounted
+		return cmp.Or(disk.mountErr, s.checkAddable(disk))
 	}
 	return whyNotMember
 }

@@ -257,6 +257,19 @@ func TestUnmountedFolderIsNotFilled(t *testing.T) {
 	s.refuses("Nothing was changed. Mount all disks")
 }
 
+// A server that was writing during the unmount may leave such files. They do not make the folder the missing disk.
+func TestUnmountedFolderWithoutALabelDoesNotJoin(t *testing.T) {
+	s := newShelf(t, 3)
+	s.stop()
+	s.must(os.RemoveAll(s.path(3)), os.MkdirAll(s.path(3, omDirName, "log"), 0o750))
+	s.write(s.path(3, omDirName, "log", "segment"), "entries")
+	s.write(s.o.Fstab, "LABEL=disk "+s.path(3)+" ext4 nofail 0 2\n")
+	s.starts()
+	s.want("++-")
+	s.must(s.set.Add(t.Context(), s.path(3), false))
+	s.want("+++")
+}
+
 func TestWhichEmptyFoldersAreFilled(t *testing.T) {
 	folder := func(path, mount string, device uint64) *Disk {
 		return &Disk{contents: contents{resolved: path, mount: mount, device: device}}
