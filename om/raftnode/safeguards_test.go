@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/truetime"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -113,6 +114,8 @@ func TestWhenAFollowerHasCaughtUp(t *testing.T) {
 	running := openOne(t, oneConfig(t, t.TempDir()))
 	defer closeNode(t, running)
 	applied := running.Applied()
+	// raft counts an entry only after it has handed the entry to the state machine, which may have answered by then.
+	testenv.Eventually(t, "raft has counted the last entry", func() bool { return running.raft.AppliedIndex() >= applied })
 	for _, test := range []struct {
 		name    string
 		id      string
