@@ -149,7 +149,8 @@ func TestOMDoesNotRestartOnABareMountPoint(t *testing.T) {
 					folder := filepath.Dir(a.running[machine].boot.om.Load().dir)
 					a.unmount(folder)
 					a.write()
-					time.Sleep(30*time.Second + 700*time.Millisecond) // the next unmount meets the watch at another time
+					// With the odd fraction, each unmount falls into another part of the watch's interval.
+					time.Sleep(30*time.Second + 700*time.Millisecond)
 					if entries, err := os.ReadDir(folder); err != nil || len(entries) > 0 {
 						a.violation("the mount point %s has %v (%v), want nothing", folder, entries, err)
 					}

@@ -115,7 +115,9 @@ func TestWhenAFollowerHasCaughtUp(t *testing.T) {
 	defer closeNode(t, running)
 	applied := running.Applied()
 	// raft counts an entry only after it has handed the entry to the state machine, which may have answered by then.
-	testenv.Eventually(t, "raft has counted the last entry", func() bool { return running.raft.AppliedIndex() >= applied })
+	testenv.Eventually(t, "raft has counted the last entry", func() bool {
+		return running.raft.AppliedIndex() >= applied
+	})
 	for _, test := range []struct {
 		name    string
 		id      string

@@ -85,7 +85,8 @@ func TestFullRunGoesOnAfterFailuresAndInterruptions(t *testing.T) {
 		"still waiting",
 		"got 1, want 2",
 		"panic: in a server",
-		"Failed: ./sample TestCrashes\nFailed: ./sample TestFails\nFailed: ./sample TestPanics\n3 passed, 3 failed, 1 skipped\n",
+		"Failed: ./sample TestCrashes\nFailed: ./sample TestFails\nFailed: ./sample TestPanics\n" +
+			"3 passed, 3 failed, 1 skipped\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q:\n%s", want, &out)

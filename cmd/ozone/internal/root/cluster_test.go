@@ -222,7 +222,8 @@ func TestFreonWritesTheCopiesThatAreAskedFor(t *testing.T) {
 	om := ozonetest.Start(t, ozonetest.Datanodes(3)).OMAddress()
 	for _, copies := range []string{"ONE", "THREE"} {
 		must(t, om, "freon", "ockg", "-n", "1", "-p", copies, "-r", copies, "-s", "1MB")
-		wantContains(t, must(t, om, "sh", "key", "info", "/vol1/bucket1/"+copies+"/0"), `"replicationFactor" : "`+copies)
+		info := must(t, om, "sh", "key", "info", "/vol1/bucket1/"+copies+"/0")
+		wantContains(t, info, `"replicationFactor" : "`+copies)
 	}
 }
 
