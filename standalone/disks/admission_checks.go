@@ -32,7 +32,10 @@ func (s *Set) checkAutomaticJoin(disk *Disk, replacedID string, whyNotMember err
 	case looksEmpty:
 		return s.checkFitAsNewDisk(disk, current.Members)
 	case !hasLabel && replacedID != "": // this may be the missing disk itself, unless that disk is not mounted
-		return cmp.Or(disk.mountErr, s.checkAddable(disk))
+		if disk.mountErr != nil && !disk.markedNew {
+			return disk.mountErr
+		}
+		return s.checkAddable(disk)
 	}
 	return whyNotMember
 }

@@ -266,8 +266,8 @@ func TestUnmountedFolderWithoutALabelDoesNotJoin(t *testing.T) {
 	s.write(s.o.Fstab, "LABEL=disk "+s.path(3)+" ext4 nofail 0 2\n")
 	s.starts()
 	s.want("++-")
-	s.must(s.set.Add(t.Context(), s.path(3), false))
-	s.want("+++")
+	s.write(s.path(3, NewFile), "")
+	s.await("+++")
 }
 
 func TestWhichEmptyFoldersAreFilled(t *testing.T) {
