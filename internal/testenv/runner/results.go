@@ -101,7 +101,8 @@ func (r results) trackRunning(e event) {
 	case e.Action == "fail":
 		for _, test := range r.takeRunning(source.folder) {
 			r.ended[test] = "fail"
-			r.messages[test] = []string{"    its package ended while it ran\n", r.crashes[source.folder]}
+			r.messages[test] = append(r.messages[test], "    its package ended while it ran\n",
+				r.crashes[source.folder])
 		}
 	case e.Action == "start":
 		delete(r.crashes, source.folder)
