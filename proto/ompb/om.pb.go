@@ -18984,7 +18984,7 @@ type RestoreKeys struct {
 	// The undo may exceed quotas, and use the reserve of om's disk. An attacker may have filled both.
 	ByAdministrator bool `protobuf:"varint,470,opt,name=by_administrator,json=byAdministrator,proto3" json:"by_administrator,omitempty"`
 	// Tell the targets of replication if a restored version uncovers another one. Clients always set this field. It is
-	// unset in the logs of earlier builds, which must replay as they did.
+	// unset in the logs of earlier builds, which must replay as they did. om ignores the field below level 5.
 	MarksUncovered bool `protobuf:"varint,471,opt,name=marks_uncovered,json=marksUncovered,proto3" json:"marks_uncovered,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
