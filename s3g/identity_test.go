@@ -88,7 +88,7 @@ func (w *world) administrator(t *testing.T) conformance.Signer {
 	if _, err := dir.CreateUser(t.Context(), iam.Identity{Name: "admin"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := dir.SetAttachedPolicies(t.Context(), iam.User, "admin", administratorAccess); err != nil {
+	if err := dir.Change(t.Context(), iam.User, "admin", attachPolicies(administratorAccess)); err != nil {
 		t.Fatal(err)
 	}
 	return conformance.Signer{AccessKey: "admin", Secret: w.cluster.Secret(t, "admin")}
@@ -555,7 +555,7 @@ func BenchmarkIdentities(b *testing.B) {
 	if _, err := dir.CreateUser(b.Context(), iam.Identity{Name: "member"}); err != nil {
 		b.Fatal(err)
 	}
-	if err := dir.SetAttachedPolicies(b.Context(), iam.User, "member", "arn:aws:iam::aws:policy/IAMFullAccess", "arn:aws:iam::aws:policy/AmazonS3FullAccess"); err != nil {
+	if err := dir.Change(b.Context(), iam.User, "member", attachPolicies("arn:aws:iam::aws:policy/IAMFullAccess", "arn:aws:iam::aws:policy/AmazonS3FullAccess")); err != nil {
 		b.Fatal(err)
 	}
 	body := strings.Repeat("x", 4096)
@@ -741,4 +741,9 @@ func TestPoliciesNameUsersWithPath(t *testing.T) {
 	const policy = `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::bucket/*","Principal":{"AWS":"arn:aws:iam::000000000000:user/%sann"}}}`
 	w.fails("root", "PUT /bucket?policy", fmt.Sprintf(policy, ""), 400, "MalformedPolicy")
 	w.ok("root", "PUT /bucket?policy", fmt.Sprintf(policy, "interns/"))
+}
+
+// attachPolicies returns the change that attaches managed policies.
+func attachPolicies(arns ...string) func(*iam.Tx, *iam.Identity) error {
+	return func(tx *iam.Tx, i *iam.Identity) error { return tx.Attach(i, arns...) }
 }

@@ -179,7 +179,7 @@ func TestLocationConstraint(t *testing.T) {
 		`"Condition":{"StringEquals":{"s3:LocationConstraint":"eu-west-1"}}}}`); err != nil {
 		t.Fatal(err)
 	}
-	if err := dir.SetAttachedPolicies(t.Context(), iam.User, "bob", "arn:aws:iam::"+identity.AccountID+":policy/regions"); err != nil {
+	if err := dir.Change(t.Context(), iam.User, "bob", attachPolicies("arn:aws:iam::"+identity.AccountID+":policy/regions")); err != nil {
 		t.Fatal(err)
 	}
 	in := func(region string) string {

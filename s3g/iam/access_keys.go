@@ -48,11 +48,6 @@ func (i *Identity) addKey(key client.AccessKey) {
 // createAccessKey gives a user a new access key, and returns it with its secret. The console can add details: a name, a
 // policy and an expiry.
 func createAccessKey(c *call) (fields, error) {
-	if c.namesRootUser() {
-		if err := c.authorizeKeyForRoot(); err != nil {
-			return nil, err
-		}
-	}
 	details, err := c.requestedDetails()
 	if err != nil {
 		return nil, err
@@ -313,7 +308,7 @@ func deleteAccessKey(c *call, user *Identity) (fields, error) {
 
 	// Deleting that key means revoking the password, which is in om's table of users.
 	if hasPassword && c.Form.Get("AccessKeyId") == passwordKey.ID {
-		return nil, c.dir.changeUserRow(c.ctx, func() error { return c.dir.store.RevokeSecret(c.ctx, user.Name) })
+		return nil, c.dir.changePassword(c.ctx, func() error { return c.dir.store.RevokeSecret(c.ctx, user.Name) })
 	}
 
 	// All other keys are in the user's IAM record, where changeKey looks AccessKeyId up.

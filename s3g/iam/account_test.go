@@ -64,6 +64,7 @@ func (a *account) StoredSecret(ctx context.Context, id string) (string, error) {
 func (a *account) authenticate(sender string) (r Request, err error) {
 	if sender != "anonymous" {
 		r = a.senders[sender]
+		r.Renew = func(*Caller) {}
 		r.Caller, r.Secret, err = a.service.Authenticate(a.t.Context(), r.AccessKey, r.Token, a.now)
 	}
 	return r, err

@@ -1,7 +1,6 @@
 package iam
 
 import (
-	"context"
 	"maps"
 	"net/http"
 	"slices"
@@ -12,32 +11,20 @@ import (
 
 // Users, groups and roles get managed policies, inline policies and permissions boundaries.
 
-// Attach attaches a managed policy to a user, group or role. Attaching it again has no effect.
-func (tx *Tx) Attach(i *Identity, arn string) error {
-	switch {
-	case tx.Policy(arn) == nil:
-		return noSuchPolicy(arn)
-	case slices.Contains(i.Attached, arn):
-		return nil
-	case len(i.Attached) == maxAttached:
-		return limitExceeded("PoliciesPer"+string(i.Kind), maxAttached)
-	}
-	i.Attached = append(i.Attached, arn)
-	return nil
-}
-
-// SetAttachedPolicies replaces the managed policies of a user, group or role. It also works for users
-// that were created with "ozone s3".
-func (d *Directory) SetAttachedPolicies(ctx context.Context, kind Kind, name string, arns ...string) error {
-	return d.Change(ctx, kind, name, func(tx *Tx, i *Identity) error {
-		i.Attached = nil
-		for _, arn := range arns {
-			if err := tx.Attach(i, arn); err != nil {
-				return err
-			}
+// Attach attaches managed policies to a user, group or role. Attaching one again has no effect.
+func (tx *Tx) Attach(i *Identity, arns ...string) error {
+	for _, arn := range arns {
+		switch {
+		case tx.Policy(arn) == nil:
+			return noSuchPolicy(arn)
+		case slices.Contains(i.Attached, arn):
+			continue
+		case len(i.Attached) == maxAttached:
+			return limitExceeded("PoliciesPer"+string(i.Kind), maxAttached)
 		}
-		return nil
-	})
+		i.Attached = append(i.Attached, arn)
+	}
+	return nil
 }
 
 func attachPolicy(c *call, tx *Tx, i *Identity) error { return tx.Attach(i, c.Form.Get("PolicyArn")) }

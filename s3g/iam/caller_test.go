@@ -47,7 +47,7 @@ func TestUserOfOzoneS3ManagesOnlyItsOwnKeys(t *testing.T) {
 		}
 	}
 	r := &Request{Caller: OpenCaller("owner"), Form: url.Values{}}
-	if newAccount(t).service.Authorize(t.Context(), r, "iam:ListAccessKeys", "", "") == nil {
+	if newAccount(t).service.Authorize(t.Context(), r, nil, "iam:ListAccessKeys", "", "") == nil {
 		t.Error("through MinIO's admin API: got no error, want AccessDenied")
 	}
 }

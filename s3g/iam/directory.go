@@ -26,7 +26,6 @@ type Store interface {
 	ChangeIAM(ctx context.Context, ifVersion uint64, documents []client.IAMDocument) (uint64, error)
 	GetUser(ctx context.Context, q client.UserQuery) (client.User, error)
 	ListUsers(ctx context.Context, prefix, after string, limit int) ([]client.User, bool, error)
-	DeleteUser(ctx context.Context, name string) error
 	StoredSecret(ctx context.Context, accessKey string) (string, error)
 	ChangeSecret(ctx context.Context, name, secret string) error
 	SetFirstSecret(ctx context.Context, name, secret string) error
@@ -243,9 +242,10 @@ func (d *Directory) TryCatchUp(ctx context.Context, forStranger bool) {
 
 // Update calls change with the newest state, and stores what change has put and deleted. If another gateway has changed
 // IAM meanwhile, it calls change again. If change fails, nothing is stored. Callers wait in a fair queue, so that a
-// busy one cannot starve the others.
+// busy one cannot starve the others. With a context of WithRequest, the error can be ErrUnconfirmed.
 func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error {
-	done, err := d.updating.Wait(ctx, callerIn(ctx).Holder())
+	sender := senderIn(ctx)
+	done, err := d.updating.Wait(ctx, sender.Caller.Holder())
 	if err != nil {
 		return ozerr.Wrap(ozerr.Unavailable, err, "wait for other changes of IAM")
 	}
@@ -255,16 +255,16 @@ func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error
 		if err != nil {
 			return err
 		}
+		// The request may have lost its rights while it waited.
+		if err := sender.confirm(ctx, s); err != nil {
+			return err
+		}
 		tx := &Tx{State: s, Now: d.now().UTC().Truncate(time.Second)}
 		if err := change(tx); err != nil || len(tx.documents) == 0 {
 			return err
 		}
-		// The request may have lost its rights while it waited.
-		if err := confirmSender(ctx); err != nil {
-			return err
-		}
 		// An access key with an expiry or a policy must not give its user a key without these limits.
-		if err := callerIn(ctx).checkOwnAccessKeys(tx); err != nil {
+		if err := sender.Caller.checkOwnAccessKeys(tx); err != nil {
 			return err
 		}
 		if err := tx.checkSizes(); err != nil {
@@ -274,14 +274,16 @@ func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error
 		if errors.Is(err, ozerr.PreconditionFailed) {
 			continue
 		}
-		// Even after an error, such as a timeout, om may have stored the change. It may have replaced any secret,
-		// including the sender's own, which must not make the rest of this request fail.
-		skipFurtherSenderChecks(ctx)
-		d.dropCachedCredentials()
-		if err == nil {
-			// Reading the change back makes it apply at once at this gateway.
-			_, err = d.Newest(ctx)
+		d.dropCachedCredentials() // even after an error, such as a timeout, om may have stored the change
+		if err != nil {
+			return err
 		}
+		for _, document := range tx.documents {
+			for _, key := range document.Keys {
+				sender.noteSecret(key.ID, key.Secret)
+			}
+		}
+		_, err = d.Newest(ctx) // reading the change back makes it apply at once at this gateway
 		return err
 	}
 	return ozerr.New(ozerr.Unavailable, "IAM changes too often: try again later")
@@ -341,7 +343,7 @@ func (tx *Tx) put(name string, entity any, keys []client.AccessKey) {
 	tx.documents = append(tx.documents, client.IAMDocument{Name: name, Content: content, Keys: keys})
 }
 
-// delete deletes a document.
+// delete deletes a document. For a user, om also removes the row in its table of users, even without a document.
 func (tx *Tx) delete(name string) {
 	tx.documents = append(tx.documents, client.IAMDocument{Name: name})
 }

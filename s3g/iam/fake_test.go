@@ -36,6 +36,7 @@ func (m *fake) ChangeIAM(_ context.Context, ifVersion uint64, documents []client
 		m.documents[d.Name] = d
 		if len(d.Content) == 0 {
 			delete(m.documents, d.Name)
+			m.ownerGone = m.ownerGone || d.Name == "user/owner"
 		}
 	}
 	m.version++
@@ -66,7 +67,6 @@ func (m *fake) changeOwner(name string) error {
 }
 
 func (m *fake) SetFirstSecret(context.Context, string, string) error { return nil }
-func (m *fake) DeleteUser(_ context.Context, name string) error      { return m.changeOwner(name) }
 func (m *fake) ChangeSecret(_ context.Context, name, _ string) error { return m.changeOwner(name) }
 func (m *fake) RevokeSecret(_ context.Context, name string) error    { return m.changeOwner(name) }
 

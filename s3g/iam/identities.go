@@ -349,30 +349,18 @@ func (tx *Tx) rename(old, renamed *Identity) error {
 // deleteIdentity returns the operation that deletes a user, group or role.
 func deleteIdentity(kind Kind) operation {
 	return func(c *call) (fields, error) {
-		// Most identities are documents of IAM. But a user that was created with the command "ozone s3" may exist only
-		// in om's table of users, and must then be deleted there.
-		var hasDocument bool
-		err := c.dir.Update(c.ctx, func(tx *Tx) error {
-			target, err := c.identity(tx.State, kind) // searches both the documents and om's table
-			if err != nil {
-				return err
-			}
-			if err := tx.checkDeletable(target); err != nil {
-				return err
-			}
-			hasDocument = tx.Identity(kind, target.Name) != nil
-			if hasDocument {
-				tx.delete(string(kind) + "/" + target.Name)
-			}
-			return nil
-		})
+		name, err := c.nameOf(kind)
 		if err != nil {
 			return nil, err
 		}
-		if !hasDocument {
-			return nil, c.dir.DeleteUser(c.ctx, c.Form.Get("UserName"))
-		}
-		return nil, nil
+		return nil, c.dir.Update(c.ctx, func(tx *Tx) error {
+			target, err := c.dir.Find(c.ctx, tx.State, kind, name)
+			if err != nil {
+				return err
+			}
+			tx.delete(string(kind) + "/" + name)
+			return tx.checkDeletable(target)
+		})
 	}
 }
 

@@ -2,7 +2,6 @@ package iam
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 
@@ -112,14 +111,10 @@ func (storeWithoutUsers) StoredSecret(context.Context, string) (string, error) {
 func TestFailureOfOMIsNoAnswer(t *testing.T) {
 	t.Parallel()
 	a := newAccount(t)
-	_, ctx := a.signed("ann")
 	a.service.dir.store = storeWithoutUsers{a}
 	for _, step := range []string{"root CreateUser UserName=owner", "root ListAccessKeys UserName=ann",
-		"root DeleteAccessKey UserName=ann AccessKeyId=$annKey"} {
+		"root DeleteAccessKey UserName=ann AccessKeyId=$annKey", "ann" + createGroupNew} {
 		a.expect(step, codeOf(errNoLeader))
-	}
-	if err := a.service.dir.SetSecret(ctx, "owner", "password"); !errors.Is(err, ozerr.Unavailable) || a.ownerGone {
-		t.Errorf("unconfirmed sender: got the error %v and changed = %v, want only that of om", err, a.ownerGone)
 	}
 }
 

@@ -135,7 +135,7 @@ func TestDenyOfAssumeRoleWithoutRole(t *testing.T) {
 func TestSessionsExpireWithTheirAccessKey(t *testing.T) {
 	m, _ := guardedStore(t)
 	s := newService(t, m, Config{}, nil)
-	if err := s.Directory().SetAttachedPolicies(t.Context(), User, "junior", AdministratorAccess); err != nil {
+	if err := s.Directory().Change(t.Context(), User, "junior", attachPolicies(AdministratorAccess)); err != nil {
 		t.Fatal(err)
 	}
 	end := time.Now().Add(10 * time.Minute).UTC().Truncate(time.Second)
@@ -155,7 +155,7 @@ func TestChainsOfRolesExpireWithTheirAccessKey(t *testing.T) {
 	m, _ := guardedStore(t)
 	s := newService(t, m, Config{}, nil)
 	for _, kind := range []Kind{User, Role} {
-		if err := s.Directory().SetAttachedPolicies(t.Context(), kind, "junior", AdministratorAccess); err != nil {
+		if err := s.Directory().Change(t.Context(), kind, "junior", attachPolicies(AdministratorAccess)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -231,4 +231,9 @@ func TestTooManySessionPoliciesNameTheirLimit(t *testing.T) {
 	if got := fmt.Sprint(c.readSessionPolicies(&token{})); !strings.Contains(got, want) {
 		t.Errorf("got %q, want it to contain %q", got, want)
 	}
+}
+
+// attachPolicies returns the change that attaches managed policies.
+func attachPolicies(arns ...string) func(*Tx, *Identity) error {
+	return func(tx *Tx, i *Identity) error { return tx.Attach(i, arns...) }
 }

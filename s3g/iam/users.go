@@ -45,35 +45,46 @@ func (d *Directory) checkNameUnused(ctx context.Context, name string) error {
 
 // SetSecret sets the secret with which an existing user signs requests when it uses its own name as the access key.
 func (d *Directory) SetSecret(ctx context.Context, name, secret string) error {
-	// These credentials have no expiry and no policy. A caller whose access key has such limits could escape them by
-	// setting the secret of its own user.
-	caller := callerIn(ctx)
-	if caller.User == name && caller.accessKey.hasLimits() {
-		return beyondAccessKey()
-	}
-	// ChangeSecret never creates a missing user. That matters, because a user that is created outside IAM may create
-	// buckets without any policy.
-	return d.changeUserRow(ctx, func() error { return d.store.ChangeSecret(ctx, name, secret) })
+	sender := senderIn(ctx)
+	return d.changePassword(ctx, func() error {
+		// These credentials have no expiry and no policy. A caller whose access key has such limits could escape them
+		// by setting the secret of its own user.
+		if sender.Caller.User == name && sender.Caller.accessKey.hasLimits() {
+			return beyondAccessKey()
+		}
+		sender.noteSecret(name, secret)
+		// ChangeSecret never creates a missing user. That matters, because a user that is created outside IAM may
+		// create buckets without any policy.
+		return d.store.ChangeSecret(ctx, name, secret)
+	})
 }
 
 // SetFirstSecret gives a user that the request has just created its secret. If another request has set a secret or
 // removed the user meanwhile, that request counts as the later one, and its result stays.
 func (d *Directory) SetFirstSecret(ctx context.Context, name, secret string) error {
-	err := d.changeUserRow(ctx, func() error { return d.store.SetFirstSecret(ctx, name, secret) })
+	err := d.changePassword(ctx, func() error { return d.store.SetFirstSecret(ctx, name, secret) })
 	if errors.Is(err, ozerr.SecretAlreadyShown) || errors.Is(err, ozerr.UserNotFound) {
 		return nil
 	}
 	return err
 }
 
+// changePassword is Update for a change of om's table of users. om does not check the version of IAM for such a change,
+// so the change can overtake a revocation at another gateway by one commit, see docs/limits.md.
+func (d *Directory) changePassword(ctx context.Context, change func() error) error {
+	return d.Update(ctx, func(*Tx) error {
+		defer d.dropCachedCredentials() // even if change fails, om may have stored it
+		return change()
+	})
+}
+
 // DeleteUser deletes a user with everything that belongs to it, such as keys and inline policies.
 func (d *Directory) DeleteUser(ctx context.Context, name string) error {
-	if err := d.changeUserRow(ctx, func() error { return d.store.DeleteUser(ctx, name) }); err != nil {
+	return d.Update(ctx, func(tx *Tx) error {
+		_, err := d.Find(ctx, tx.State, User, name)
+		tx.delete(string(User) + "/" + name)
 		return err
-	}
-	// Reload IAM's state, so that the deletion takes effect at this gateway at once.
-	_, err := d.Newest(ctx)
-	return err
+	})
 }
 
 func createUser(c *call) (fields, error) {

@@ -142,6 +142,6 @@ func (c *call) authenticateWebIdentity(provider *Provider, raw string) error {
 func (c *call) webQuestion(p *Provider, role string) *authz.Question {
 	return &authz.Question{
 		Principal: &authz.Principal{Entities: []authz.Entity{entityOf(p.ARN())}},
-		Action:    c.Action, ARN: role, ConditionKeys: c.parameters(c.Action, role), Budget: &c.budget,
+		Action:    c.Action, ARN: role, ConditionKeys: parameters{c, c.Action, role}, Budget: &c.budget,
 	}
 }

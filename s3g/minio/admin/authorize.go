@@ -13,18 +13,25 @@ type need struct {
 	alias  string // MinIO's name of the action; parse may leave it empty for the name in aliases
 }
 
-// authorize returns an error unless the caller may perform every action that the request needs.
-func (c *call) authorize(op *operation) error {
+// authorize returns the task that carries out the request, if the caller may perform every action that the request
+// needs in c.state. Parsing comes first, because the parameters and the state determine those actions.
+func (c *call) authorize(op *operation) (task, error) {
+	c.requestNeeds = nil
+	clear(c.Form)
+	run, err := op.parse(c)
+	if err != nil {
+		return nil, err
+	}
 	needs := c.allNeeds(op)
 	if len(needs) == 0 { // an operation that names no action must not be open to everyone
-		return s3err.AccessDenied
+		return nil, s3err.AccessDenied
 	}
 	for _, n := range needs {
 		if err := c.allow(n); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return run, nil
 }
 
 // allNeeds returns all the permissions that the caller needs for a parsed request. A policy can grant an action under
@@ -79,5 +86,5 @@ func (c *call) allow(required need) error {
 	// The next check overwrites the form, but the audit log must list every policy that the request involves.
 	c.AddAuditName("PolicyArn", required.policy)
 
-	return c.iam.Authorize(c.ctx, c.Request, required.action, required.alias, c.resource)
+	return c.iam.Authorize(c.ctx, c.Request, c.state, required.action, required.alias, c.resource)
 }

@@ -102,7 +102,12 @@ func (c *call) runIAMImport(mode iamImportMode) (any, error) {
 		importedUsers:      map[string]bool{},
 		hasRootCredentials: map[string]bool{},
 	}
-	if err := im.run(); err != nil {
+	err = im.run()
+	if denial := iam.AsError(err); denial != nil && errors.Is(err, iam.ErrUnconfirmed) {
+		return nil, s3err.AccessDenied.Withf("The import is incomplete, because its sender has lost the right to it. "+
+			"What was imported so far stays. Repeat the import as root. %s", denial.Message)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if mode != iamImportV1 {
@@ -294,7 +299,7 @@ func entityRefusal(err error) (reason string, refused bool) {
 	if e, ok := errors.AsType[*ozerr.Error](err); ok && e.Code == ozerr.InvalidArgument {
 		return e.Message, true
 	}
-	if e := iam.AsError(err); e != nil {
+	if e := iam.AsError(err); e != nil && !errors.Is(err, iam.ErrUnconfirmed) {
 		return e.Message, true
 	}
 	return "", false

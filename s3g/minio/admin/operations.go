@@ -17,7 +17,8 @@ type operation struct {
 	// resource. Only the document names the real resource.
 	needsAnyOf []string
 	// parse reads the parameters, sets the user, group or policy that they name in the form of IAM,
-	// and returns the task. The task runs only if the caller has the permissions.
+	// and returns the task. The task runs only if the caller has the permissions. parse runs again before each change
+	// of IAM, so it must be quick and change nothing.
 	parse     func(c *call) (task, error)
 	encrypted bool // the response is encrypted
 	status    int  // of the response; 0: 200

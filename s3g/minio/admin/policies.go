@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -24,19 +23,6 @@ func arns(s *iam.State, names []string) ([]string, error) {
 		all = append(all, p.ARN())
 	}
 	return all, nil
-}
-
-// blameRemovedPolicy replaces IAM's NoSuchEntity, which does not say what is missing, if another request has just
-// removed one of the named policies.
-func (c *call) blameRemovedPolicy(err error, names ...string) error {
-	if !iam.HasCode(err, "NoSuchEntity") {
-		return err
-	}
-	state, lookupErr := c.iam.Directory().Newest(c.ctx)
-	if lookupErr == nil {
-		_, lookupErr = arns(state, names)
-	}
-	return cmp.Or(lookupErr, err)
 }
 
 // namedPolicy returns the name of the policy in the URL. If the policy exists, it puts its ARN into c.Form, from which
@@ -65,14 +51,6 @@ func addPolicy(c *call) (task, error) {
 	}, nil
 }
 
-// policy returns the policy that the request names.
-func (c *call) policy(name string) (*iam.Policy, error) {
-	if p := c.state.PolicyNamed(name); p != nil {
-		return p, nil
-	}
-	return nil, noSuchPolicy(name)
-}
-
 // removePolicy returns the task that deletes the policy in the URL.
 func removePolicy(c *call) (task, error) {
 	name, err := c.namedPolicy()
@@ -80,15 +58,14 @@ func removePolicy(c *call) (task, error) {
 		return nil, err
 	}
 	return func() (any, error) {
-		if _, err := c.policy(name); err != nil {
+		err := c.iam.Directory().DeletePolicy(c.ctx, name)
+		if !iam.HasCode(err, "NoSuchEntity") {
 			return nil, err
 		}
-		err := c.blameRemovedPolicy(c.iam.Directory().DeletePolicy(c.ctx, name), name)
-		// The policy still exists, so if it is not among the stored ones, it is built in.
-		if iam.HasCode(err, "NoSuchEntity") {
-			err = s3err.InvalidRequest.Withf("The policy %s is built in.", name)
+		if iam.BuiltInPolicy(name) != nil {
+			return nil, s3err.InvalidRequest.Withf("The policy %s is built in.", name)
 		}
-		return nil, err
+		return nil, noSuchPolicy(name)
 	}, nil
 }
 
@@ -99,9 +76,9 @@ func policyInfo(c *call) (task, error) {
 		return nil, err
 	}
 	return func() (any, error) {
-		p, err := c.policy(name)
-		if err != nil {
-			return nil, err
+		p := c.state.PolicyNamed(name)
+		if p == nil {
+			return nil, noSuchPolicy(name)
 		}
 		document, _ := authz.ForMinIO(p.Document()) // a policy in AWS's language is shown unchanged
 		if c.Query.Get("v") != "2" {                // older clients
@@ -168,7 +145,6 @@ func policyChangeNeeds(kind iam.Kind, attach bool, policyARNs []string) []need {
 // groupPolicyNeeds returns the permissions that a caller would need to attach all of a group's current policies, or to
 // detach them. They guard the operations with the same effect: enabling, disabling and deleting the group.
 func (c *call) groupPolicyNeeds(groupName string, attach bool) []need {
-	c.DependOnPolicies(c.state, iam.Group, groupName)
 	group := c.state.Identity(iam.Group, groupName)
 	if group == nil {
 		// Treat a missing group as one without policies. The request is still checked, because policyChangeNeeds
@@ -193,63 +169,75 @@ func replacePolicies(c *call) (task, error) {
 	isGroup := c.Query.Get("isGroup") == "true"
 	target := c.selectHolder(c.Query.Get("userOrGroup"), isGroup)
 	policyNames := splitNames(c.Query.Get("policyName"))
-	newPolicies, lookupErr := arns(c.state, policyNames)
 
 	// Replacing amounts to attaching the new policies and detaching the current ones.
-	c.addNeeds(policyChangeNeeds(target.kind, attaching, newPolicies)...)
-	c.DependOnPolicies(c.state, target.kind, target.name)
+	c.addNeeds(policyChangeNeeds(target.kind, attaching, c.arnsToCheck(policyNames))...)
 	if current := c.state.Identity(target.kind, target.name); current != nil {
 		c.addNeeds(policyChangeNeeds(target.kind, detaching, current.Attached)...)
 	}
 
-	return func() (any, error) {
-		if lookupErr != nil { // held back, so that only an authorized caller learns that a policy does not exist
-			return nil, lookupErr
-		}
-		err := c.iam.Directory().SetAttachedPolicies(c.ctx, target.kind, target.name, newPolicies...)
-		return nil, c.blameRemovedPolicy(err, policyNames...)
-	}, nil
+	replace := func(tx *iam.Tx, i *iam.Identity, policyARNs []string) error {
+		i.Attached = nil
+		return tx.Attach(i, policyARNs...)
+	}
+	return func() (any, error) { return nil, c.changePolicies(target, policyNames, replace) }, nil
 }
 
 // attachPolicies parses a request to attach policies to a user or group, and notes the permissions that the caller
-// needs. The returned task runs only if the caller has them.
+// needs. Unlike on MinIO, a policy that is attached already is no error, so that scripts can be run again.
 func attachPolicies(c *call) (task, error) {
 	target, policyNames, err := c.readPolicyChange()
 	if err != nil {
 		return nil, err
 	}
-	policyARNs, lookupErr := arns(c.state, policyNames)
-	c.addNeeds(policyChangeNeeds(target.kind, attaching, policyARNs)...)
+	c.addNeeds(policyChangeNeeds(target.kind, attaching, c.arnsToCheck(policyNames))...)
 
+	attach := func(tx *iam.Tx, i *iam.Identity, policyARNs []string) error { return tx.Attach(i, policyARNs...) }
 	return func() (any, error) {
-		if lookupErr != nil { // held back, so that only an authorized caller learns that a policy does not exist
-			return nil, lookupErr
-		}
-		err := c.blameRemovedPolicy(c.attachAll(target, policyARNs), policyNames...)
+		err := c.changePolicies(target, policyNames, attach)
 		return map[string]any{"updatedAt": time.Now().UTC(), "policiesAttached": policyNames}, err
 	}, nil
 }
 
 // detachPolicies parses a request to detach policies from a user or group, and notes the permissions that the caller
-// needs. The returned task runs only if the caller has them.
+// needs. Unlike on MinIO, a policy that is not attached is no error, so that scripts can be run again.
 func detachPolicies(c *call) (task, error) {
 	target, policyNames, err := c.readPolicyChange()
 	if err != nil {
 		return nil, err
 	}
-	policyARNs, lookupErr := arns(c.state, policyNames)
 	// An imported policy hides a built-in policy with the same name. The target may still have the built-in one, so
 	// detach both.
-	policyARNs = append(policyARNs, c.hiddenPolicies(target, policyNames)...)
-	c.addNeeds(policyChangeNeeds(target.kind, detaching, policyARNs)...)
+	checked := append(c.arnsToCheck(policyNames), hiddenPolicies(c.state, target, policyNames)...)
+	c.addNeeds(policyChangeNeeds(target.kind, detaching, checked)...)
 
+	detach := func(tx *iam.Tx, i *iam.Identity, policyARNs []string) error {
+		policyARNs = append(policyARNs, hiddenPolicies(tx.State, target, policyNames)...)
+		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return slices.Contains(policyARNs, arn) })
+		return nil
+	}
 	return func() (any, error) {
-		if lookupErr != nil { // held back, so that only an authorized caller learns that a policy does not exist
-			return nil, lookupErr
-		}
-		err := c.detachAll(target, policyARNs)
+		err := c.changePolicies(target, policyNames, detach)
 		return map[string]any{"updatedAt": time.Now().UTC(), "policiesDetached": policyNames}, err
 	}, nil
+}
+
+// arnsToCheck is arns for the authorization. It leaves the error for a missing policy to changePolicies, so that only
+// an authorized caller learns of it.
+func (c *call) arnsToCheck(policyNames []string) []string {
+	policyARNs, _ := arns(c.state, policyNames)
+	return policyARNs
+}
+
+// changePolicies calls edit with a copy of the user or group h and the ARNs of the named policies, and stores the copy.
+func (c *call) changePolicies(h holder, policyNames []string, edit func(*iam.Tx, *iam.Identity, []string) error) error {
+	return c.iam.Directory().Change(c.ctx, h.kind, h.name, func(tx *iam.Tx, i *iam.Identity) error {
+		policyARNs, err := arns(tx.State, policyNames)
+		if err != nil {
+			return err
+		}
+		return edit(tx, i, policyARNs)
+	})
 }
 
 // readPolicyChange decrypts the body of a request to attach or detach policies. It returns the user or group that the
@@ -275,38 +263,16 @@ func (c *call) readPolicyChange() (target holder, policyNames []string, _ error)
 	return c.selectHolder(name, isGroup), body.Policies, nil
 }
 
-// attachAll attaches policies to the user or group h, in one change. Unlike on MinIO, it is not an error if h already
-// has a policy, so that scripts can be run again.
-func (c *call) attachAll(h holder, policyARNs []string) error {
-	return c.iam.Directory().Change(c.ctx, h.kind, h.name, func(tx *iam.Tx, i *iam.Identity) error {
-		for _, arn := range policyARNs {
-			if err := tx.Attach(i, arn); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// detachAll detaches policies from the user or group h, in one change. Unlike on MinIO, it is not an error if h does
-// not have a policy, so that scripts can be run again.
-func (c *call) detachAll(h holder, policyARNs []string) error {
-	return c.iam.Directory().Change(c.ctx, h.kind, h.name, func(_ *iam.Tx, i *iam.Identity) error {
-		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return slices.Contains(policyARNs, arn) })
-		return nil
-	})
-}
-
 // hiddenPolicies returns the ARNs of the policies attached to h that have one of the given names, but that a lookup by
 // name no longer finds. This happens to a built-in policy when an import creates another policy with the same name.
-func (c *call) hiddenPolicies(h holder, names []string) []string {
-	i := c.state.Identity(h.kind, h.name)
+func hiddenPolicies(s *iam.State, h holder, names []string) []string {
+	i := s.Identity(h.kind, h.name)
 	if i == nil {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(i.Attached), func(arn string) bool {
-		p := c.state.Policy(arn)
-		isHidden := p != nil && c.state.PolicyNamed(p.Name) != p
+		p := s.Policy(arn)
+		isHidden := p != nil && s.PolicyNamed(p.Name) != p
 		keep := isHidden && slices.Contains(names, p.Name)
 		return !keep
 	})

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -31,7 +30,6 @@ type usersInMemory struct {
 	version   uint64
 	documents map[string]client.IAMDocument
 	secret    string
-	thiefWins int // so many changes of the secret are replaced at once
 }
 
 func (m *usersInMemory) IAM(context.Context, uint64) (client.IAMChanges, error) {
@@ -55,20 +53,8 @@ func (m *usersInMemory) Credential(_ context.Context, accessKey string) (client.
 	return client.Credential{User: accessKey, Secret: m.secret, IAMVersion: m.version}, nil
 }
 
-func (m *usersInMemory) StoredSecret(context.Context, string) (string, error) { return m.secret, nil }
-
-func (m *usersInMemory) ChangeSecret(_ context.Context, _, secret string) error {
-	m.secret = secret
-	if m.thiefWins > 0 {
-		m.thiefWins--
-		m.secret = "stolen"
-	}
-	m.version++
-	return nil
-}
-
-// callOfAdministrator returns a call of the user ann, in a store that also has the group g.
-func callOfAdministrator(t *testing.T, query url.Values) (*call, *usersInMemory) {
+// callOfAdministrator returns a call of the user ann.
+func callOfAdministrator(t *testing.T) *call {
 	t.Helper()
 	m := &usersInMemory{documents: map[string]client.IAMDocument{}, secret: "secret"}
 	control, err := access.New(access.Security{Secure: true}, m, guessing.NewBrake(1, zerolog.Nop()))
@@ -77,17 +63,17 @@ func callOfAdministrator(t *testing.T, query url.Values) (*call, *usersInMemory)
 	}
 	dir := control.IAM.Directory()
 	r := &request.Request{
-		Request: httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), Query: query,
-		Writer: new(frontend.Writer), Start: time.Now(),
+		Request: httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil),
+		Writer:  new(frontend.Writer), Start: time.Now(),
 	}
 	r.Auth.AccessKey = "ann"
 	_, err = dir.CreateUser(t.Context(), iam.Identity{Name: "ann", Attached: []string{iam.AdministratorAccess}})
-	err = errors.Join(err, dir.CreateGroup(t.Context(), "g"), control.Identify(r, "",
+	err = errors.Join(err, control.Identify(r, "",
 		func(string) error { return nil }))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(Options{Store: m, Access: control}).newCall(r), m
+	return New(Options{Store: m, Access: control}).newCall(r)
 }
 
 func TestTraceEndsWithItsRight(t *testing.T) {
@@ -100,7 +86,7 @@ func TestTraceEndsWithItsRight(t *testing.T) {
 		"disabled":  {func(u *iam.Identity) { u.Disabled = true }, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c, _ := callOfAdministrator(t, nil)
+			c := callOfAdministrator(t)
 			err := c.iam.Directory().Change(t.Context(), iam.User, "ann", func(_ *iam.Tx, u *iam.Identity) error {
 				row.change(u)
 				return nil
@@ -119,38 +105,9 @@ func TestTraceEndsWithItsRight(t *testing.T) {
 	}
 }
 
-// The rights for these requests follow from the policies that the group had when they were authorized.
-func TestChangeOfPoliciesVoidsAnAuthorization(t *testing.T) {
-	for _, path := range []string{"set-group-status", "set-user-or-group-policy"} {
-		query := url.Values{"group": {"g"}, "status": {"disabled"}, "userOrGroup": {"g"}, "isGroup": {"true"}}
-		c, m := callOfAdministrator(t, query)
-		run, err := c.parseAndAuthorize(new(operations()[path]))
-		err = errors.Join(err, c.iam.Directory().SetAttachedPolicies(t.Context(), iam.Group, "g",
-			iam.AdministratorAccess))
-		if err != nil {
-			t.Fatal(err)
-		}
-		before := m.version
-		if _, err := run(); !errors.Is(err, ozerr.PremiseFailed) || m.version != before {
-			t.Errorf("%s: got the error %v and %d changes, want a failed premise and none", path, err, m.version-before)
-		}
-	}
-}
-
-func TestSecretSetInBetweenGetsNoRights(t *testing.T) {
-	c, m := callOfAdministrator(t, nil)
-	m.thiefWins = 1
-	if err := c.setSecretAndRights("ann", "new", func(u *iam.Identity) { u.Groups = []string{"g"} }); err != nil {
-		t.Fatal(err)
-	}
-	if m.secret != "new" {
-		t.Errorf("got the secret %q, want the new one", m.secret)
-	}
-}
-
 func TestOperationWithoutNeedsIsDenied(t *testing.T) {
-	c, _ := callOfAdministrator(t, nil)
-	if c.authorize(new(operation)) == nil {
+	c := callOfAdministrator(t)
+	if _, err := c.authorize(&operation{parse: ofAll(listGroups)}); err == nil {
 		t.Error("got no error, want AccessDenied")
 	}
 }

@@ -111,7 +111,7 @@ func TestDelegatesStayDelegates(t *testing.T) {
 		if err := dir.CreateGroup(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}
-		if err := dir.SetAttachedPolicies(t.Context(), iam.Group, name, arn); err != nil {
+		if err := dir.Change(t.Context(), iam.Group, name, attachPolicies(arn)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -175,7 +175,7 @@ func TestReadersOfKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := dir.SetAttachedPolicies(t.Context(), iam.User, "reader", s.PolicyNamed("reader").ARN()); err != nil {
+	if err := dir.Change(t.Context(), iam.User, "reader", attachPolicies(s.PolicyNamed("reader").ARN())); err != nil {
 		t.Fatal(err)
 	}
 	reader := conformance.Signer{AccessKey: "reader", Secret: cluster.Secret(t, "reader"), NoRegion: true}
@@ -377,4 +377,9 @@ func TestDenialsHaveAnEffect(t *testing.T) {
 
 	ofNothing := url.QueryEscape(`{"Statement":{"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::"}}`)
 	e.status(administrator, "POST /?Action=PutUserPolicy&UserName=other&PolicyName=p&PolicyDocument="+ofNothing, "", http.StatusBadRequest)
+}
+
+// attachPolicies returns the change that attaches managed policies.
+func attachPolicies(arns ...string) func(*iam.Tx, *iam.Identity) error {
+	return func(tx *iam.Tx, i *iam.Identity) error { return tx.Attach(i, arns...) }
 }

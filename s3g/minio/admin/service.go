@@ -157,11 +157,8 @@ func (c *call) recordForAudit(opName string) {
 
 // newCall returns the call for a request whose sender has been authenticated.
 func (s *Service) newCall(r *request.Request) *call {
-	q := &iam.Request{
-		ID: r.ID, Caller: r.Caller, AccessKey: r.Auth.AccessKey, Secret: r.Secret, Token: r.Token, Form: url.Values{},
-		ConditionKeys: &access.ConditionKeys{R: r}, Open: !s.Access.Secure,
-	}
-	return &call{Service: s, Request: q, received: r, Query: r.Query, ctx: s.iam.WithRequest(r.Context(), q)}
+	q := s.Access.IAMRequest(r, url.Values{})
+	return &call{Service: s, Request: q, received: r, Query: r.Query, ctx: r.Context()}
 }
 
 // Sizes of requests, in bytes.
