@@ -102,3 +102,19 @@ func TestNameInARequestIsLookedUpAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestSessionBeginsWithItsRequest(t *testing.T) {
+	for _, row := range []struct{ meanwhile, wait, want string }{
+		{"wait 0s", "wait 59m49s", ""}, {"wait 0s", "wait 59m50s", "ExpiredToken"}, {"revoke roles", "wait 0s", revoked},
+	} {
+		a := newAccount(t)
+		r, _ := a.signed("ann")
+		r.Began = a.now
+		a.must("wait 5s", row.meanwhile, "wait 5s")
+		if got := a.send(*r, assumeR); got != "" {
+			t.Fatalf("error %q, want a session", got)
+		}
+		a.must(row.wait)
+		a.expect(useSession, row.want)
+	}
+}

@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http/httptest"
@@ -89,6 +90,7 @@ func newService(t testing.TB, m *fake, cfg Config, secrets map[string]string) *S
 // serve sends a request to s. The form is "Action NAME VALUE NAME VALUE …".
 func serve(t testing.TB, s *Service, r Request, form ...string) (status int, body string) {
 	t.Helper()
+	r.Began = cmp.Or(r.Began, s.now())
 	r.Form = url.Values{"Action": {form[0]}}
 	for i := 1; i < len(form); i += 2 {
 		r.Form.Set(form[i], form[i+1])

@@ -12,6 +12,7 @@ import (
 func (a *account) signOn(edit func(*call)) string {
 	r := &Request{Caller: &Caller{WebIdentity: "id.example 1"}, Action: "sts:AssumeRoleWithWebIdentity"}
 	r.Form = map[string][]string{}
+	r.Began = a.now
 	c := &call{Request: r, Service: a.service, ctx: a.t.Context(), state: a.service.dir.state.Load()}
 	c.web = &webIdentity{
 		id:     &oidc.IDToken{Subject: "1", IssuedAt: a.now, Expiry: a.now.Add(time.Minute)},

@@ -241,10 +241,9 @@ func (p *Policy) claimable() bool {
 // already been verified. By default, the session lasts until that token expires.
 func (c *call) beginSignOn(provider *Provider) (fields, error) {
 	idToken := c.web.id
-	secondsLeft := int(idToken.Expiry.Unix() - c.now().Unix())
 	// The verification accepts a token shortly after its expiry, as AWS does. Single sign-on imitates MinIO, which
 	// does not.
-	if secondsLeft <= 0 {
+	if idToken.Expiry.Unix() <= c.now().Unix() {
 		return nil, expiredToken(idToken.Expiry)
 	}
 	if err := c.checkSignOnRequest(); err != nil {
@@ -269,7 +268,7 @@ func (c *call) beginSignOn(provider *Provider) (fields, error) {
 		return nil, err
 	}
 	const maxSeconds = selfSessionMax // if the request chooses its own duration
-	return c.issueCredentials(session, secondsLeft, maxSeconds)
+	return c.issueCredentials(session, int(idToken.Expiry.Unix()-c.Began.Unix()), maxSeconds)
 }
 
 // checkSignOnRequest makes the checks that single sign-on needs beyond the verification of the identity token.

@@ -122,14 +122,14 @@ func (c *call) issueCredentials(session *token, defaultSeconds, maxSeconds int) 
 	return c.credentialsResponse(session, expires)
 }
 
-// setLifetime makes a session begin now and last for the given seconds, but no longer than the caller's access key. It
-// returns the session's expiry.
+// setLifetime makes a session last for the given seconds, but no longer than the caller's access key, and returns its
+// expiry. The session begins with the request, so that whatever has ended sessions since then ends this one too.
 func (c *call) setLifetime(session *token, seconds int) time.Time {
-	expires := c.now().Add(time.Duration(seconds) * time.Second)
+	expires := c.Began.Add(time.Duration(seconds) * time.Second)
 	if keyExpiresFirst := c.Caller.accessKey.expired(expires); keyExpiresFirst {
 		expires = c.Caller.accessKey.Expires
 	}
-	session.Issued = c.now().Unix()
+	session.Issued = c.Began.Unix()
 	session.Expires = expires.Unix()
 	session.KeyExpires = c.Caller.accessKey.Expires // also limits any session that this session begins
 	return expires
