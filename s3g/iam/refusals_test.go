@@ -173,6 +173,15 @@ func TestRightsAreDenied(t *testing.T) {
 				"root Tag" + kind + name + teamTag + "<b|a>", "ann Delete" + kind + name},
 		})
 	}
+	// As in AWS's Service Authorization Reference, these actions on a role have the key too.
+	for _, action := range []string{"GetRole", "DeleteRole", "UpdateRole", "UpdateRoleDescription",
+		"UpdateAssumeRolePolicy"} {
+		checkRefusals(t, "AccessDenied", map[string][]string{"boundary in " + action: {
+			annMay + allowIf("iam:PermissionsBoundary", "$aws:IAMFullAccess"),
+			"root PutRolePermissionsBoundary RoleName=r PermissionsBoundary=" + someRights,
+			"ann " + action + " RoleName=r Description=new PolicyDocument=$trust",
+		}})
+	}
 }
 
 func TestEveryOperationNeedsARight(t *testing.T) {
