@@ -274,3 +274,22 @@ func TestSettingsOfSingleSignOn(t *testing.T) {
 		}
 	}
 }
+
+// A later session in a chain could give such a tag another value.
+func TestTransitiveTagsAreRefused(t *testing.T) {
+	t.Parallel()
+	checkRefusals(t, "NotImplemented", map[string][]string{
+		"parameter": {"ann" + assumeR + " TransitiveTagKeys<.member.1=team|=>"}, // SDKs send an empty list like this
+	})
+	p := newIdentityProvider(t)
+	p.turnOnSingleSignOn()
+	for _, claims := range []func(keys ...string) jwt.MapClaims{
+		func(keys ...string) jwt.MapClaims {
+			return jwt.MapClaims{tagsClaim: map[string]any{"transitive_tag_keys": keys}}
+		},
+		func(keys ...string) jwt.MapClaims { return jwt.MapClaims{tagsClaim + "/transitive_tag_keys": keys} },
+	} {
+		p.expect(p.signIn(claims("team")), "NotImplemented")
+		p.must(p.signIn(claims()), p.signIn(claims("team"))+" RoleArn=") // single sign-on cannot begin a chain
+	}
+}

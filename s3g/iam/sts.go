@@ -315,6 +315,10 @@ func (c *call) beginRoleSession(question *authz.Question, maxSeconds int, sessio
 		// enforce records this denial for the audit log, and always turns it into an error.
 		return nil, c.enforce(question, authz.Decision{Reason: "the role does not exist"})
 	}
+	if c.asksForTransitiveTags() {
+		return nil, fail(http.StatusNotImplemented, "NotImplemented", "Transitive tags (TransitiveTagKeys) are not "+
+			"implemented. Leave them out: the tags of a session do not pass on to a session that it begins.")
+	}
 	session.Tags = c.tags()
 	// With security turned off (open mode), a refusal by the trust policy is only recorded for the audit log.
 	if err := c.checkTrustPolicy(question, role, session.Tags); err != nil && !c.Open {

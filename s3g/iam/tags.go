@@ -26,6 +26,17 @@ func (c *call) tags() []Tag {
 	return tags
 }
 
+// asksForTransitiveTags reports whether a request to STS, or its identity token, names tags that later sessions of a
+// chain must keep.
+func (c *call) asksForTransitiveTags() bool {
+	if c.web == nil {
+		return len(c.listParameter("TransitiveTagKeys", "")) > 0
+	}
+	const name = "transitive_tag_keys"
+	nested, _ := c.web.claims[tagsClaim].(map[string]any)
+	return len(claimValues(nested[name])) > 0 || len(claimValues(c.web.claims[tagsClaim+"/"+name])) > 0
+}
+
 func checkTags(tags []Tag) error {
 	seen := map[string]bool{}
 	for _, t := range tags {
