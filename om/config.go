@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/events"
@@ -55,6 +56,7 @@ type Config struct {
 
 	Secure          bool   `conf:"ozone.security.enabled"`
 	AcceptsOpenMode bool   // the status does not warn of open mode, see conf.Config.AcceptsOpenMode
+	ModeIsExplicit  bool   // see securemode.Mode
 	AdminKeyFile    string `conf:"ozone.admin.key.file"`
 	// SecretKey encrypts S3 secrets. If it is "", it is in SecretKeyFile.
 	SecretKey     string `conf:"ozone.om.s3.secret.key"`
@@ -144,6 +146,7 @@ func FromConf(settings *conf.Config) (Config, error) {
 
 	cfg.Raft.Memory = memory.FromConf(settings)
 	cfg.AcceptsOpenMode = settings.AcceptsOpenMode()
+	cfg.ModeIsExplicit = securemode.FromConf(settings).IsExplicit
 	cfg.History.WindowIsDefault = !settings.IsSet("mini.om.undo.window")
 	cfg.WriteSettingsXML = settings.WriteXML
 	if base := settings.String("ozone.metadata.dirs"); cfg.Dir == "" && base != "" {

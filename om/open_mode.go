@@ -1,5 +1,21 @@
 package om
 
+import "github.com/mini-ozone/mini-ozone/internal/security/securemode"
+
+func (c *Config) mode() securemode.Mode {
+	return securemode.Mode{Secure: c.Secure, IsExplicit: c.ModeIsExplicit}
+}
+
+// recordMode notes the mode for later starts. The directory must be locked.
+func (s *Server) recordMode() {
+	if s.cfg.isInMultiDiskServer() { // the directory is only a cache, and the server notes the mode on each disk
+		return
+	}
+	if err := s.cfg.mode().Record(s.cfg.Dir); err != nil { // a full disk must not keep the store from starting
+		s.log.Warn().Err(err).Msg("could not record whether the store is secure; the next start tries again")
+	}
+}
+
 // leniency lists all that om does differently in open mode, apart from authentication. Such a store has no attacker to
 // outwit, and usually holds a developer's throwaway data. docs/reference/security.md has the same list as a table.
 //

@@ -161,7 +161,9 @@ func TestWrongSettingsOfOneOM(t *testing.T) {
 		g.createVolume("early")
 		g.stop("om3", "om1")
 		open, alone := g.configs["om3"], g.configs["om1"]
-		open.Secure, alone.Peers = false, nil
+		open.Secure = false
+		open.ModeIsExplicit = true // or om3 would refuse to start
+		alone.Peers = nil
 		g.configs["om3"] = open
 		g.start("om3")
 		g.until("om3 says what is wrong", func() bool {

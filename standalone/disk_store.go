@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
@@ -60,6 +61,7 @@ func (s *diskStore) diskOptions() disks.Options {
 	return disks.Options{
 		Paths: o.DataDirs, TablesDir: o.TablesDir, Files: o.Host.Files, Fstab: o.Host.Fstab, Log: o.Log,
 		FormerFolders: o.FormerFolders, Capacity: uint64(o.Conf.Size("mini.disk.capacity")),
+		Mode: securemode.FromConf(o.Conf),
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
@@ -77,8 +78,8 @@ func (f *oneFolder) startStore(ctx context.Context) error {
 	return c.awaitDatanodeHeartbeats(ctx)
 }
 
-// checkSafeToStart returns an error if the folder is only a part of a larger store, or lacks metadata or keys that its
-// objects need. The caller has just locked the folder.
+// checkSafeToStart returns an error if the folder is only a part of a larger store, would lose secure mode, or lacks
+// metadata or keys that its objects need. The caller has just locked the folder.
 func (f *oneFolder) checkSafeToStart() error {
 	// The checks rely on a cached list of the folder's files, which may have changed before we got the lock.
 	if err := f.refreshFileList(); err != nil {
@@ -87,6 +88,7 @@ func (f *oneFolder) checkSafeToStart() error {
 	return cmp.Or(
 		disks.CheckNotInCluster(f.c.DataDir()),
 		f.checkNotOneOfSeveralDisks(),
+		securemode.FromConf(f.c.opts.Conf).Check(filepath.Join(f.c.DataDir(), "om")), // om itself would be too late
 		f.checkHasMetadata(),
 		f.checkRestoredMetadata(),
 		f.c.checkSSEKey(f.hasFile),

@@ -377,7 +377,8 @@ var keys = []Key{
 	{Name: "ozone.scm.stale.node.interval", Kind: KindDuration, Default: "15s",
 		Doc: "A datanode that sends no heartbeat for this long is stale: it gets no new blocks."},
 	{Name: "ozone.security.enabled", Kind: KindBool, Default: "false",
-		Doc: "Turn on secure mode. Without it the store is in open mode: every access key works and has full access."},
+		Doc: "Turn on secure mode. Without it the store is in open mode: every access key works and has full access. " +
+			"A store that has run in secure mode starts in open mode only if you set `false` yourself."},
 	{Name: "ozone.server.default.replication", Kind: KindInt, Default: "3", OneOf: []string{"1", "3"},
 		Aliases: []string{"ozone.replication"},
 		Doc:     "Number of copies of each block in a new bucket: 1 or 3."},

@@ -52,6 +52,7 @@ type contents struct {
 	hasMinIOData   bool
 	mountErr       error  // see CheckMounted
 	permissionErr  error  // see checkWritable
+	modeErr        error  // see securemode.Mode.Check
 	isMissing      bool   // the folder does not exist
 	resolved       string // the path without symbolic links
 	mount          string
@@ -139,6 +140,7 @@ func (d *Disk) examine(opts *Options) (err error) {
 		return err
 	}
 	d.permissionErr = checkWritable(d.Path) // matters only if the folder is to become a new disk of the store
+	d.modeErr = opts.Mode.Check(filepath.Join(d.Path, omDirName))
 	hasStoreData := d.noteEntries(entries)
 
 	d.resolved = resolve(d.Path)

@@ -126,8 +126,8 @@ func (s *Set) hasRunSeparately(disk *Disk) bool {
 	return len(inBothRuns) == 0
 }
 
-// writeKeyFiles makes the key files on a disk match the keys in use. If the disk is new, it also sets up the folder. It
-// may hang, so it must run on the disk's queue (see Disk.enqueue).
+// writeKeyFiles makes the key files on a disk match the keys in use, and records the mode. If the disk is new, it also
+// sets up the folder. It may hang, so it must run on the disk's queue (see Disk.enqueue).
 func (s *Set) writeKeyFiles(disk *Disk) error {
 	if err := disk.createAndLock(); err != nil {
 		return err
@@ -140,7 +140,13 @@ func (s *Set) writeKeyFiles(disk *Disk) error {
 	if err := s.markFolderAsOwn(disk); err != nil {
 		return err
 	}
-	return s.writeKeysInUse(disk)
+	if err := s.writeKeysInUse(disk); err != nil {
+		return err
+	}
+	if err := s.opts.Mode.Record(filepath.Join(disk.Path, omDirName)); err != nil { // a full disk must stay in use
+		s.opts.Log.Warn().Err(err).Msg("could not record whether the store is secure; the next start tries again")
+	}
+	return nil
 }
 
 // clearAwayUnusedKeyFiles rids a disk of redundant backups of keys, and of keys that the operator has removed from the

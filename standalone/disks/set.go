@@ -24,6 +24,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/outlier"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
@@ -42,6 +43,8 @@ type Options struct {
 	Parity int
 	// Keys, if not nil, is called at startup with the key files found on the disks, and adds any missing keys.
 	Keys func(keys map[string][]byte) error
+	// Mode is recorded on each disk, and compared with that record.
+	Mode securemode.Mode
 	// Role makes the disks those of one machine of a cluster, which have no journal; nil: the store is on one machine.
 	Role *machines.Role
 	// DefaultFolders are where a single server on this machine has its data unless it is told otherwise. See Survey.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
@@ -47,6 +48,11 @@ func Open(ctx context.Context, opts Options) (*Set, error) {
 // startStore creates or resumes the store, once Open has read its folders. disksWithLabel are the disks that an earlier
 // run has labelled as part of a store.
 func (s *Set) startStore(ctx context.Context, disksWithLabel []*Disk) error {
+	for _, disk := range s.usableFolders() {
+		if errors.Is(disk.modeErr, securemode.ErrWasSecure) { // any other error is a matter of that one disk
+			return disk.modeErr
+		}
+	}
 	// If the folders were moved or copied, only the old paths in their labels show it. Act on that first, because the
 	// following steps rewrite the labels.
 	if err := s.recordMoveOrCopy(ctx); err != nil {

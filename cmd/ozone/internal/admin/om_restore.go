@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 )
 
@@ -73,7 +74,12 @@ func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
 		return err
 	}
 	// If root runs the command, the files must still belong to the user of the server.
-	err = cli.AsOwner(to, func() error { return raftnode.Restore(to, id, stream, time.Now()) })
+	err = cli.AsOwner(to, func() error {
+		if err := raftnode.Restore(to, id, stream, time.Now()); err != nil {
+			return err
+		}
+		return securemode.Mode{Secure: h.Secure}.Record(to)
+	})
 	if err := errors.Join(err, stream.Close()); err != nil {
 		return ozerr.Wrap(ozerr.InvalidArgument, err, "restore %s", path)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
@@ -254,6 +255,9 @@ func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 	if err := writeKeyFiles(keyFiles); err != nil {
 		return restore.Result{}, err
 	}
+	if err := (securemode.Mode{Secure: baseOf(point).Secure}).Record(r.OMDir); err != nil {
+		return restore.Result{}, err
+	}
 	return r.restoreMetadata(ctx, repo, point, settings)
 }
 
@@ -263,7 +267,7 @@ func (r *restoring) prepareFolders() error {
 	tolerated := []string{"lost+found"}
 	if mayHaveInterruptedRestore(r.OMDir) { // its leftovers must not block this attempt
 		tolerated = append(tolerated, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey,
-			adminkey.FileName)
+			adminkey.FileName, securemode.Marker)
 	}
 
 	freeBytes, err := makeEmptyFolders(r.folders, tolerated)
@@ -378,6 +382,7 @@ func (r *restoring) cleanUp(keyFilesByPath map[string][]byte) {
 	for path := range keyFilesByPath {
 		_ = os.Remove(path)
 	}
+	_ = os.Remove(filepath.Join(r.OMDir, securemode.Marker))
 	_ = os.Remove(filepath.Join(r.OMDir, raftnode.BuildingDir))
 	_ = os.Remove(filepath.Join(r.OMDir, "in_use.lock"))
 

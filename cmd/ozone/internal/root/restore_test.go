@@ -1,11 +1,13 @@
 package root
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
@@ -62,4 +64,31 @@ func withGroup(t *testing.T, address string, args []string) outcome {
 		"-D", "ozone.om.address.oz.om1=" + address, "-D", "ozone.om.address.oz.om2=127.0.0.1:1",
 		"-D", "ozone.om.ratis.port.oz.om2=2", "-D", "ozone.om.http-address.oz.om2=127.0.0.1:3"}, args...)
 	return runVariables(t, nil, args)
+}
+
+func TestRestoredStoreStaysSecure(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	const password = "-Dmini.backup.password=a-long-password-for-tests"
+	for mode, want := range map[string]error{"true": securemode.ErrWasSecure, "false": nil} {
+		dir := t.TempDir()
+		original := ozonetest.Start(t, ozonetest.Set("ozone.security.enabled", mode), ozonetest.DataDir(dir+"/old"))
+		var key []string
+		if want != nil {
+			key = []string{"-Dozone.admin.key.file=" + dir + "/old/admin.key"}
+		}
+		must(t, original.OMAddress(), append(key, "backup", "run", "--new", "--without-keys", dir+"/backup", password)...)
+		must(t, original.OMAddress(), append(key, "admin", "om", "backup", dir+"/om-backup")...)
+		if err := original.Close(); err != nil {
+			t.Fatal(err)
+		}
+		must(t, original.OMAddress(), "backup", "restore", dir+"/backup", dir+"/whole", password)
+		must(t, original.OMAddress(), "admin", "om", "restore", dir+"/om-backup", "--to", dir+"/metadata/om")
+
+		for _, folder := range []string{"whole", "metadata"} {
+			if err := new(securemode.Mode).Check(filepath.Join(dir, folder, "om")); !errors.Is(err, want) {
+				t.Errorf("%s, from secure = %s: a start without the setting gets %v, want %v", folder, mode, err, want)
+			}
+		}
+	}
 }

@@ -1,0 +1,63 @@
+// Package securemode keeps a forgotten setting from opening a store. A secure start leaves a marker file in om's
+// directory. A store with that file starts in open mode only if its settings say so, and that start removes the file.
+package securemode
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
+)
+
+// Marker is the name of the marker file. The file is empty, so that it also fits on a full disk.
+const Marker = "has-run-in-secure-mode"
+
+const setting = "ozone.security.enabled"
+
+// ErrWasSecure refuses a start that would open a secured store.
+var ErrWasSecure = errors.New("this store has run in secure mode, so nothing was changed: start it with " + setting +
+	"=true and its root credentials, or open it to everybody with " + setting + "=false")
+
+// Mode is the mode in which a store starts.
+type Mode struct {
+	Secure     bool
+	IsExplicit bool // the user has given the setting
+}
+
+// FromConf returns the mode that the settings ask for.
+func FromConf(c *conf.Config) Mode {
+	return Mode{Secure: c.Bool(setting), IsExplicit: c.IsSet(setting)}
+}
+
+// Check returns ErrWasSecure if the store with om's directory omDir has run in secure mode, and would now be open
+// without having been told to. It changes nothing.
+func (m Mode) Check(omDir string) error {
+	if m.Secure || m.IsExplicit {
+		return nil
+	}
+	wasSecure, err := presence.Exists(filepath.Join(omDir, Marker))
+	if err != nil || !wasSecure {
+		return err
+	}
+	return ozerr.Wrap(ozerr.InvalidRequest, ErrWasSecure, "%s", omDir)
+}
+
+// Record durably creates the marker in omDir for secure mode, and removes it if the user has chosen open mode.
+func (m Mode) Record(omDir string) error {
+	path := filepath.Join(omDir, Marker)
+	exists, err := presence.Exists(path)
+	switch {
+	case err != nil:
+	case m.Secure && !exists:
+		_, err = atomicfile.CreateFile(path, nil)
+	case !m.Secure && m.IsExplicit && exists:
+		if err = os.Remove(path); err == nil {
+			err = atomicfile.Sync(omDir)
+		}
+	}
+	return err
+}

@@ -1,0 +1,88 @@
+package standalone
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om"
+)
+
+func TestForgottenSettingDoesNotOpenAStore(t *testing.T) {
+	testenv.Medium(t)
+	for name, open := range map[string]func(t *testing.T, dir string, c *conf.Config) (io.Closer, error){
+		"one folder": func(t *testing.T, dir string, c *conf.Config) (io.Closer, error) {
+			return Start(t.Context(), Options{DataDir: dir, Conf: c})
+		},
+		"several disks": func(t *testing.T, dir string, c *conf.Config) (io.Closer, error) {
+			return Start(t.Context(), Options{DataDirs: []string{dir + "/1", dir + "/2"}, Conf: c, Host: testHost()})
+		},
+		"separate om": func(t *testing.T, dir string, c *conf.Config) (io.Closer, error) {
+			cfg, err := om.FromConf(c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			cfg.Address = ""
+			cfg.HTTPAddress = ""
+			return om.Open(cfg, zerolog.Nop())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := testenv.FastTempDir(t)
+			for i, step := range []struct {
+				setting string // "": not given
+				want    error
+			}{
+				{"", nil}, {"true", nil}, {"", securemode.ErrWasSecure}, {"true", nil}, {"", securemode.ErrWasSecure},
+				{"false", nil}, {"", nil}, // although the store has an admin key
+			} {
+				settings := map[string]string{"ozone.om.db.dirs": dir}
+				if step.setting != "" {
+					settings["ozone.security.enabled"] = step.setting
+				}
+				before := filesIn(t, dir)
+				store, err := open(t, dir, set(t, settings))
+				if !errors.Is(err, step.want) {
+					t.Fatalf("start %d, with %q: got %v, want %v", i+1, step.setting, err, step.want)
+				}
+				if err == nil {
+					err = store.Close()
+				} else if !maps.Equal(before, filesIn(t, dir)) {
+					t.Errorf("start %d was refused, but has changed files", i+1)
+				}
+				if err != nil && step.want == nil {
+					t.Fatal(err)
+				}
+			}
+		})
+	}
+}
+
+// filesIn returns the time of the last change of each file below a folder, except for the locks.
+func filesIn(t *testing.T, dir string) map[string]int64 {
+	files := map[string]int64{}
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || entry.Name() == "in_use.lock" {
+			return err
+		}
+		info, err := os.Stat(path)
+		if err == nil {
+			files[path] = info.ModTime().UnixNano()
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
