@@ -3,6 +3,7 @@ package containers
 import (
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -43,6 +44,7 @@ func TestComposeFirstUse(t *testing.T) {
 	c.write(".env", "OZONE_REPLICATION_FACTOR=3")
 
 	t.Log("secure mode keeps the data")
+	openSettings := c.read("docker-config")
 	c.shell(codeBelow(t, "compose/README.md", "Turn on secure mode"))
 	c.up()
 	s3.Endpoint = c.gateway("s3g").Endpoint
@@ -57,6 +59,17 @@ func TestComposeFirstUse(t *testing.T) {
 			return code == http.StatusOK
 		})
 		s3.MustGet(t, "/bucket1/key", content)
+	}
+
+	t.Log("the store stays secure without its settings")
+	secureSettings := c.read("docker-config")
+	c.write("docker-config", openSettings)
+	if out, err := c.makeUp(); err == nil || !strings.Contains(out, "has run in secure mode") {
+		t.Errorf("make up: got %v, want the refusal of om:\n%s", err, out)
+	}
+	c.write("docker-config", secureSettings)
+	if out, err := c.makeUp(); err != nil {
+		t.Fatalf("make up with the settings: %v\n%s", err, out)
 	}
 
 	t.Log("a forgotten --scale gets advice")
@@ -102,6 +115,20 @@ func codeBelow(t *testing.T, path, heading string) string {
 		t.Fatalf("the page has no code below %q", heading)
 	}
 	return string(found[1])
+}
+
+// makeUp runs the script of "make up".
+func (c *compose) makeUp() (string, error) {
+	out, err := exec.CommandContext(c.t.Context(), "../../compose/up", "ozones3", c.project,
+		"docker-compose", "--file", c.file, "--project-name", c.project).CombinedOutput()
+	return string(out), err
+}
+
+func (c *compose) read(name string) string {
+	c.t.Helper()
+	content, err := os.ReadFile(filepath.Join(filepath.Dir(c.file), name))
+	check(c.t, err)
+	return string(content)
 }
 
 // write creates or replaces a file in the folder of the project.
