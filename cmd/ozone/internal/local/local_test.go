@@ -1,8 +1,10 @@
 package local
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -89,6 +91,30 @@ func TestFixtureKeepsANamedFolder(t *testing.T) {
 		}
 		if got := flags.Lookup("ephemeral").Value.String(); got != want {
 			t.Errorf("%s: ephemeral is %s", args, got)
+		}
+	}
+}
+
+func TestOzoneFolderIsPrivate(t *testing.T) {
+	for _, exists := range []bool{false, true} {
+		s := &cli.Session{Environment: cli.Environment{Home: t.TempDir(), Out: io.Discard, Err: io.Discard}}
+		dir := filepath.Join(s.Home, ".ozone")
+		if exists { // as an earlier build has left it
+			if err := os.MkdirAll(filepath.Join(dir, "local"), 0o750); err != nil {
+				t.Fatal(err)
+			}
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		cmd := newLocalRunCommand(s)
+		cmd.SetArgs([]string{"--s3g-port=0", "--om-port=0"})
+		cmd.SilenceErrors = true
+		cmd.SilenceUsage = true
+		_ = cmd.ExecuteContext(ctx) // the start may or may not finish
+		if info, err := os.Stat(dir); err != nil {
+			t.Error(err)
+		} else if got := info.Mode().Perm(); got != 0o700 {
+			t.Errorf("existed = %v: got the mode %o, want 700", exists, got)
 		}
 	}
 }
