@@ -51,8 +51,11 @@ function howToSecure({ StartCommand: start, CommandPrefix: prefix }) {
     'ozone.security.enabled=true', 'mini.s3g.root.access.key=admin', `mini.s3g.root.secret.key=${secret}`,
   ];
   if (start) {
-    return ['Stop ', h('code', {}, start), ', and start it again with these options at the end:',
-      command(settings.map(setting => `-D ${setting}`).join(' \\\n')),
+    // Other users of the machine can read a command line, so the password goes into a variable.
+    const options = settings.slice(0, -1).map(setting => `-D ${setting}`);
+    return ['Stop ', h('code', {}, start), ', and set the password in its terminal:',
+      command(`export OZONE_ROOT_SECRET_KEY=${secret}`),
+      'Then start it again with these options at the end:', command(options.join(' \\\n')),
       start === 'ozone local run' ? 'With make, write them in one line: make run RUN=\'OPTIONS\'' : ''];
   }
   const compose = prefix.match(/^docker[- ]compose/)?.[0];
