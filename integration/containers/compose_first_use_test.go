@@ -68,8 +68,8 @@ func TestComposeFirstUse(t *testing.T) {
 		t.Errorf("make up: got %v, want the refusal of om:\n%s", err, out)
 	}
 	c.write("docker-config", secureSettings)
-	if out, err := c.makeUp(); err != nil {
-		t.Fatalf("make up with the settings: %v\n%s", err, out)
+	if out, err := c.makeUp(); err != nil || !strings.Contains(out, ", in secure mode") {
+		t.Fatalf("make up with the settings: got %v, want a secure cluster:\n%s", err, out)
 	}
 
 	t.Log("a forgotten --scale gets advice")
