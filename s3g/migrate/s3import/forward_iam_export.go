@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
@@ -96,6 +97,9 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	}
 	if isStatus(err, http.StatusBadRequest) { // for example, the destination runs without authentication
 		return im.fixOrReport(ctx, Difference{Kind: Unsupported, Subject: "users", Reason: err.Error()}, nil)
+	}
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.ImportIncomplete {
+		return ozerr.New(Incomplete, "%s", refusal.Message) // later requests would only fail, and hide the reason
 	}
 	if err != nil {
 		return err

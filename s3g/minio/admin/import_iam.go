@@ -104,8 +104,9 @@ func (c *call) runIAMImport(mode iamImportMode) (any, error) {
 	}
 	err = im.run()
 	if denial := iam.AsError(err); denial != nil && errors.Is(err, iam.ErrUnconfirmed) {
-		return nil, s3err.AccessDenied.Withf("The import is incomplete, because its sender has lost the right to it. "+
-			"What was imported so far stays. Repeat the import as root. %s", denial.Message)
+		return nil, &s3err.Error{Code: api.ImportIncomplete, Status: denial.Status, Message: "The import is " +
+			"incomplete, because its sender has lost the right to it. What was imported so far stays. " +
+			"Repeat the import with the root credentials. " + denial.Message}
 	}
 	if err != nil {
 		return nil, err

@@ -33,6 +33,10 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
 
+// ImportIncomplete is the code of an Error that MinIO does not have: an import of users has stopped halfway, because
+// its sender has lost the right to it.
+const ImportIncomplete = "ImportIncomplete"
+
 // ErrNoAPI is the error if the store does not provide the API.
 var ErrNoAPI = errors.New("the store does not answer with MinIO's admin API")
 

@@ -1,6 +1,7 @@
 package root
 
 import (
+	"errors"
 	"io"
 	"log"
 	"net/http"
@@ -184,5 +185,40 @@ func TestImportFile(t *testing.T) {
 		t.Errorf("BucketExists: got error %v, want none", err)
 	} else if !found {
 		t.Error("BucketExists: got false, want true")
+	}
+}
+
+func TestImportThatDisablesItsOwnKeySaysSo(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	const root = "admin-password"
+	startWith := func(status string) string {
+		store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", "admin"),
+			ozonetest.Set("mini.s3g.root.secret.key", root))
+		users := api.NewIAM()
+		users.Policies["all"] = []byte(`{"Version":"2012-10-17","Statement":[` + api.ConsoleAdmin + `]}`)
+		users.UserPolicies["ops"] = api.Attached{Policies: "all"}
+		users.Users["ops"] = api.User{SecretKey: "ops-password", Status: status}
+		users.Users["zed"] = api.User{SecretKey: "zed-password", Status: status}
+		zipped, err := users.Zip()
+		path := filepath.Join(t.TempDir(), "users.zip")
+		if err := errors.Join(err, os.WriteFile(path, zipped, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		vars := []string{"AWS_ACCESS_KEY_ID=admin", "AWS_SECRET_ACCESS_KEY=" + root}
+		if r := runVariables(t, vars, []string{"s3", "import", "--from", path, "-e", store.Endpoint()}); r.code != 0 {
+			t.Fatal(r)
+		}
+		return store.Endpoint()
+	}
+	command := []string{"s3", "import", "--overwrite", "--from", startWith(api.Disabled), "--access-key", "admin",
+		"--secret-key", root, "-e", startWith(api.Enabled)}
+
+	r := runVariables(t, []string{"AWS_ACCESS_KEY_ID=ops", "AWS_SECRET_ACCESS_KEY=ops-password"}, command)
+	if want := "Repeat the import with the root credentials"; r.code == 0 || !strings.Contains(r.err, want) {
+		t.Errorf("got %v, want a failure with %q", r, want)
+	}
+	if r := runVariables(t, []string{"AWS_ACCESS_KEY_ID=admin", "AWS_SECRET_ACCESS_KEY=" + root}, command); r.code != 0 {
+		t.Errorf("as root: got %v, want success", r)
 	}
 }
