@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -15,6 +16,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 func TestForgottenSettingDoesNotOpenAStore(t *testing.T) {
@@ -85,4 +88,38 @@ func filesIn(t *testing.T, dir string) map[string]int64 {
 		t.Fatal(err)
 	}
 	return files
+}
+
+func TestDisksWithRecoveredMetadataStaySecure(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	dir := testenv.FastTempDir(t)
+	o := Options{DataDir: dir + "/1", Conf: set(t, map[string]string{"ozone.security.enabled": "true"})}
+	metadata := dir + "/metadata"
+	err := errors.Join(start(t, o).Close(), os.CopyFS(metadata, os.DirFS(dir+"/1/om")),
+		raftnode.Recover(metadata, time.Now()))
+
+	o.DataDir = ""
+	o.DataDirs = []string{dir + "/1", dir + "/2"}
+	o.Host = testHost()
+	err = errors.Join(err, start(t, o).Close(), os.RemoveAll(dir+"/2"), os.RemoveAll(dir+"/1/datanode-1/om-backup"),
+		os.RemoveAll(dir+"/1/om"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := disks.Recover(t.Context(), disks.Options{Paths: o.DataDirs[:1]}, metadata); err != nil {
+		t.Fatal(err)
+	}
+
+	store, err := Start(t.Context(), Options{DataDirs: o.DataDirs, Host: o.Host})
+	if err == nil {
+		_ = store.Close()
+	}
+	if !errors.Is(err, securemode.ErrWasSecure) {
+		t.Errorf("a start without the setting: got %v, want the refusal", err)
+	}
+	if err := os.Rename(metadata+"/secret.key", dir+"/1/om/secret.key"); err != nil {
+		t.Fatal(err)
+	}
+	start(t, o)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 )
 
 // Recover lets a stopped store continue with only the disks in opts.Paths, although its absent disks may have newer
@@ -17,6 +18,11 @@ import (
 //
 // If metadataDir is not "", it is the directory of a stopped om, whose state replaces the store's journal.
 func Recover(ctx context.Context, opts Options, metadataDir string) (givenUpPaths []string, err error) {
+	if metadataDir != "" { // the disks take over its mode, too
+		if opts.Mode.Secure, err = securemode.IsMarked(metadataDir); err != nil {
+			return nil, err
+		}
+	}
 	s, labelled, err := examineAll(ctx, opts)
 	defer func() { err = errors.Join(err, s.Close()) }() // s is valid even after an error
 	if err != nil {

@@ -33,13 +33,16 @@ func FromConf(c *conf.Config) Mode {
 	return Mode{Secure: c.Bool(setting), IsExplicit: c.IsSet(setting)}
 }
 
+// IsMarked reports whether om's directory omDir has the marker.
+func IsMarked(omDir string) (bool, error) { return presence.Exists(filepath.Join(omDir, Marker)) }
+
 // Check returns ErrWasSecure if the store with om's directory omDir has run in secure mode, and would now be open
 // without having been told to. It changes nothing.
 func (m Mode) Check(omDir string) error {
 	if m.Secure || m.IsExplicit {
 		return nil
 	}
-	wasSecure, err := presence.Exists(filepath.Join(omDir, Marker))
+	wasSecure, err := IsMarked(omDir)
 	if err != nil || !wasSecure {
 		return err
 	}
@@ -48,16 +51,20 @@ func (m Mode) Check(omDir string) error {
 
 // Record durably creates the marker in omDir for secure mode, and removes it if the user has chosen open mode.
 func (m Mode) Record(omDir string) error {
-	path := filepath.Join(omDir, Marker)
-	exists, err := presence.Exists(path)
-	switch {
-	case err != nil:
-	case m.Secure && !exists:
-		_, err = atomicfile.CreateFile(path, nil)
-	case !m.Secure && m.IsExplicit && exists:
-		if err = os.Remove(path); err == nil {
-			err = atomicfile.Sync(omDir)
-		}
+	exists, err := IsMarked(omDir)
+	if err != nil {
+		return err
 	}
-	return err
+	path := filepath.Join(omDir, Marker)
+	switch {
+	case m.Secure && !exists:
+		if err := atomicfile.MkdirAll(omDir, 0o750); err != nil { // a recovered disk may have lost the directory
+			return err
+		}
+		_, err := atomicfile.CreateFile(path, nil)
+		return err
+	case !m.Secure && m.IsExplicit && exists:
+		return errors.Join(os.Remove(path), atomicfile.Sync(omDir))
+	}
+	return nil
 }
