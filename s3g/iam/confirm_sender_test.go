@@ -1,7 +1,10 @@
 package iam
 
 import (
+	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // The requests of MinIO's admin API, and each step of each request, are tested with a real om in
@@ -116,5 +119,28 @@ func TestSessionBeginsWithItsRequest(t *testing.T) {
 		}
 		a.must(row.wait)
 		a.expect(useSession, row.want)
+	}
+}
+
+type longReferer struct{}
+
+func (longReferer) Values(name string) []string {
+	if name != "aws:referer" {
+		return nil
+	}
+	return []string{strings.Repeat("x", 1<<20)}
+}
+
+// A request may spend only so much work on policies, and an import is authorized thousands of times.
+func TestRepeatedAuthorizationsDoNotAddUp(t *testing.T) {
+	testenv.Medium(t)
+	a := newAccount(t)
+	a.must(annMay + strings.TrimSuffix(denyAll, "}}") + `,"Condition":{"StringLike":{"aws:Referer":"*a?b*"}}}}` +
+		" PolicyName=costly")
+	r, _ := a.signed("ann")
+	r.ConditionKeys = longReferer{}
+	a.conflicts = 20
+	if got := a.send(*r, createGroupNew); got != "" {
+		t.Errorf("error %q, want none", got)
 	}
 }

@@ -29,9 +29,13 @@ func TestNeedsOfAWaitingRequestAreWorkedOutAgain(t *testing.T) {
 		detach       = `POST idp/builtin/policy/detach {"user":"ann","policies":["ann","bare"]}`
 		attachAnn    = "AttachGroupPolicy GroupName=bare PolicyArn=$:policy/ann"
 	)
+	putMoved := "PUT add-canned-policy?name=moved " + readPolicy()
+	denyPathless := "PutUserPolicy UserName=app PolicyName=deny PolicyDocument=" +
+		policyOf(`{"Effect":"Deny","Action":"iam:CreatePolicyVersion","Resource":"$:policy/moved"}`)
 	putInline := "PutGroupPolicy GroupName=bare PolicyName=own PolicyDocument=" + readPolicy()
 
 	s := newStage(t)
+	s.asRoot("CreatePolicy Path=/team/ PolicyName=moved PolicyDocument=" + readPolicy())
 	initial := s.documents()
 	gateway := s.newGateway()
 	for _, row := range []struct {
@@ -50,6 +54,8 @@ func TestNeedsOfAWaitingRequestAreWorkedOutAgain(t *testing.T) {
 		{disableGroup, []string{putInline, deny(`"Action":"iam:PutGroupPolicy"`)}, http.StatusForbidden},
 		{detach, []string{denyPolicy("manage")}, http.StatusOK},
 		{detach, []string{denyPolicy("ann"), "DeletePolicy PolicyArn=$:policy/bare"}, http.StatusNotFound},
+		{putMoved, []string{denyPathless}, http.StatusOK},
+		{putMoved, []string{denyPathless, "DeletePolicy PolicyArn=$:policy/team/moved"}, http.StatusForbidden},
 	} {
 		s.restore(initial)
 		s.fillCaches(gateway, s.signer("app"))
