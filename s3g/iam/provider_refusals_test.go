@@ -279,7 +279,8 @@ func TestSettingsOfSingleSignOn(t *testing.T) {
 func TestTransitiveTagsAreRefused(t *testing.T) {
 	t.Parallel()
 	checkRefusals(t, "NotImplemented", map[string][]string{
-		"parameter": {"ann" + assumeR + " TransitiveTagKeys<.member.1=team|=>"}, // SDKs send an empty list like this
+		"without a role": {"ann AssumeRole <TransitiveTagKeys.member.1=team|>"},
+		"parameter":      {"ann" + assumeR + " TransitiveTagKeys<.member.1=team|=>"}, // SDKs send an empty list like this
 	})
 	p := newIdentityProvider(t)
 	p.turnOnSingleSignOn()

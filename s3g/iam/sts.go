@@ -106,6 +106,10 @@ func (c *call) issueCredentials(session *token, defaultSeconds, maxSeconds int) 
 	if err := checkTags(session.Tags); err != nil {
 		return nil, err
 	}
+	if session.Kind != signOnSession && c.asksForTransitiveTags() { // single sign-on cannot begin further sessions
+		return nil, fail(http.StatusNotImplemented, "NotImplemented", "Transitive tags (TransitiveTagKeys) are not "+
+			"implemented. Leave them out: when one session begins another, the new session does not inherit any tags.")
+	}
 
 	session.Key = newID("ASIA", keyLength) // AWS's prefix for temporary access keys
 	expires := c.setLifetime(session, seconds)
@@ -314,10 +318,6 @@ func (c *call) beginRoleSession(question *authz.Question, maxSeconds int, sessio
 	if role == nil {
 		// enforce records this denial for the audit log, and always turns it into an error.
 		return nil, c.enforce(question, authz.Decision{Reason: "the role does not exist"})
-	}
-	if c.asksForTransitiveTags() {
-		return nil, fail(http.StatusNotImplemented, "NotImplemented", "Transitive tags (TransitiveTagKeys) are not "+
-			"implemented. Leave them out: the tags of a session do not pass on to a session that it begins.")
 	}
 	session.Tags = c.tags()
 	// With security turned off (open mode), a refusal by the trust policy is only recorded for the audit log.
