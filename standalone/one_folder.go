@@ -88,7 +88,8 @@ func (f *oneFolder) checkSafeToStart() error {
 	return cmp.Or(
 		disks.CheckNotInCluster(f.c.DataDir()),
 		f.checkNotOneOfSeveralDisks(),
-		securemode.FromConf(f.c.opts.Conf).Check(filepath.Join(f.c.DataDir(), "om")), // om itself would be too late
+		// om repeats this check, but the start writes other files before om opens.
+		securemode.FromConf(f.c.opts.Conf).Check(filepath.Join(f.c.DataDir(), "om")),
 		f.checkHasMetadata(),
 		f.checkRestoredMetadata(),
 		f.c.checkSSEKey(f.hasFile),

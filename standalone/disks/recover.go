@@ -18,7 +18,7 @@ import (
 //
 // If metadataDir is not "", it is the directory of a stopped om, whose state replaces the store's journal.
 func Recover(ctx context.Context, opts Options, metadataDir string) (givenUpPaths []string, err error) {
-	if metadataDir != "" { // the disks take over its mode, too
+	if metadataDir != "" { // metadata of a secure store make the disks secure, too
 		if opts.Mode.Secure, err = securemode.IsMarked(metadataDir); err != nil {
 			return nil, err
 		}
