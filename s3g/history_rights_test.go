@@ -22,7 +22,8 @@ import (
 // attach gives a user a built-in policy. The user must not have sent a request yet, because the gateway has caches.
 func (w *town) attach(user, policy string) string {
 	w.Helper()
-	if err := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now).Change(w.Context(), iam.User, user, attachPolicies("arn:aws:iam::aws:policy/"+policy)); err != nil {
+	dir := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
+	if err := dir.Change(w.Context(), iam.User, user, attachPolicies("arn:aws:iam::aws:policy/"+policy)); err != nil {
 		w.Fatal(err)
 	}
 	return user

@@ -555,7 +555,8 @@ func BenchmarkIdentities(b *testing.B) {
 	if _, err := dir.CreateUser(b.Context(), iam.Identity{Name: "member"}); err != nil {
 		b.Fatal(err)
 	}
-	if err := dir.Change(b.Context(), iam.User, "member", attachPolicies("arn:aws:iam::aws:policy/IAMFullAccess", "arn:aws:iam::aws:policy/AmazonS3FullAccess")); err != nil {
+	fullAccess := attachPolicies("arn:aws:iam::aws:policy/IAMFullAccess", "arn:aws:iam::aws:policy/AmazonS3FullAccess")
+	if err := dir.Change(b.Context(), iam.User, "member", fullAccess); err != nil {
 		b.Fatal(err)
 	}
 	body := strings.Repeat("x", 4096)

@@ -108,7 +108,9 @@ func TestNameInARequestIsLookedUpAgain(t *testing.T) {
 
 func TestSessionBeginsWithItsRequest(t *testing.T) {
 	for _, row := range []struct{ meanwhile, wait, want string }{
-		{"wait 0s", "wait 59m49s", ""}, {"wait 0s", "wait 59m50s", "ExpiredToken"}, {"revoke roles", "wait 0s", revoked},
+		{"wait 0s", "wait 59m49s", ""},
+		{"wait 0s", "wait 59m50s", "ExpiredToken"},
+		{"revoke roles", "wait 0s", revoked},
 	} {
 		a := newAccount(t)
 		r, _ := a.signed("ann")

@@ -192,6 +192,7 @@ func TestImportThatDisablesItsOwnKeySaysSo(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
 	const root = "admin-password"
+	asRoot := []string{"AWS_ACCESS_KEY_ID=admin", "AWS_SECRET_ACCESS_KEY=" + root}
 	startWith := func(status string) string {
 		store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", "admin"),
 			ozonetest.Set("mini.s3g.root.secret.key", root))
@@ -205,8 +206,7 @@ func TestImportThatDisablesItsOwnKeySaysSo(t *testing.T) {
 		if err := errors.Join(err, os.WriteFile(path, zipped, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		vars := []string{"AWS_ACCESS_KEY_ID=admin", "AWS_SECRET_ACCESS_KEY=" + root}
-		if r := runVariables(t, vars, []string{"s3", "import", "--from", path, "-e", store.Endpoint()}); r.code != 0 {
+		if r := runVariables(t, asRoot, []string{"s3", "import", "--from", path, "-e", store.Endpoint()}); r.code != 0 {
 			t.Fatal(r)
 		}
 		return store.Endpoint()
@@ -218,7 +218,7 @@ func TestImportThatDisablesItsOwnKeySaysSo(t *testing.T) {
 	if want := "Repeat the import with the root credentials"; r.code == 0 || !strings.Contains(r.err, want) {
 		t.Errorf("got %v, want a failure with %q", r, want)
 	}
-	if r := runVariables(t, []string{"AWS_ACCESS_KEY_ID=admin", "AWS_SECRET_ACCESS_KEY=" + root}, command); r.code != 0 {
+	if r := runVariables(t, asRoot, command); r.code != 0 {
 		t.Errorf("as root: got %v, want success", r)
 	}
 }

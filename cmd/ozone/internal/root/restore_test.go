@@ -77,7 +77,8 @@ func TestRestoredStoreStaysSecure(t *testing.T) {
 		if want != nil {
 			key = []string{"-Dozone.admin.key.file=" + dir + "/old/admin.key"}
 		}
-		must(t, original.OMAddress(), append(key, "backup", "run", "--new", "--without-keys", dir+"/backup", password)...)
+		must(t, original.OMAddress(),
+			append(key, "backup", "run", "--new", "--without-keys", dir+"/backup", password)...)
 		must(t, original.OMAddress(), append(key, "admin", "om", "backup", dir+"/om-backup")...)
 		if err := original.Close(); err != nil {
 			t.Fatal(err)

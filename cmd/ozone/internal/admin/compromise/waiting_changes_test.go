@@ -111,7 +111,9 @@ func (s *stage) play(gateway http.Handler, sample sample, r revocation, at int) 
 		before["password of "+user] = after["password of "+user]
 	}
 	var changed []string
-	for name := range maps.Keys(joined(before, after)) {
+	both := maps.Clone(before)
+	maps.Copy(both, after)
+	for name := range both {
 		if before[name] != after[name] {
 			changed = append(changed, name)
 		}
@@ -126,12 +128,6 @@ func (s *stage) play(gateway http.Handler, sample sample, r revocation, at int) 
 func (s *stage) fillCaches(gateway http.Handler, sender conformance.Signer) {
 	s.send(gateway, s.root(), "GetCallerIdentity", nil) // or the sender would wait like a stranger
 	s.send(gateway, sender, "GetCallerIdentity", nil)
-}
-
-func joined(a, b map[string]string) map[string]string {
-	all := maps.Clone(a)
-	maps.Copy(all, b)
-	return all
 }
 
 // passwordInGap reports whether a request was held between its last reading of IAM and the change of a user's password.

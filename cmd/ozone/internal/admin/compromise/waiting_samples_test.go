@@ -151,7 +151,8 @@ func samples() []sample {
 	for _, kind := range []string{"User", "Group", "Role"} {
 		add := func(action, name string) {
 			action = strings.Replace(action, "*", kind, 1)
-			all = append(all, sample{do: action + " " + kind + "Name=" + name, target: strings.ToLower(kind) + "/" + name})
+			target := strings.ToLower(kind) + "/" + name
+			all = append(all, sample{do: action + " " + kind + "Name=" + name, target: target})
 		}
 		add("Delete*", "bare")
 		add("Put*Policy PolicyName=new"+document, "ann")
@@ -187,8 +188,10 @@ func revocationsFor(s sample) []revocation {
 	}
 	if s.typical {
 		all = append(all,
-			revocation{"delete the password", "app", []string{"DeleteAccessKey UserName=app AccessKeyId=$passwordOf-app"}},
-			revocation{"replace the password", "app", []string{`PUT add-user?accessKey=app {"secretKey":"chosen-by-root"}`}},
+			revocation{"delete the password", "app",
+				[]string{"DeleteAccessKey UserName=app AccessKeyId=$passwordOf-app"}},
+			revocation{"replace the password", "app",
+				[]string{`PUT add-user?accessKey=app {"secretKey":"chosen-by-root"}`}},
 			revocation{"remove the tag", "app", []string{"UntagUser UserName=app TagKeys.member.1=job"}},
 			revocation{"end the session", "session", []string{"PUT set-user-status?accessKey=app&status=disabled"}})
 	}
