@@ -98,8 +98,10 @@ func (c *Config) Validate() error {
 	if !request.PlausibleRegion(c.Region) || c.Region == "" {
 		return fmt.Errorf("s3g: invalid region %q", c.Region)
 	}
-	// The two keys must be both set or both empty.
-	if (c.RootAccessKey == "") != (c.RootSecretKey == "") {
+	// Open mode tolerates a secret key alone, because its variable may be left over from a secure start.
+	lacksSecretKey := c.RootAccessKey != "" && c.RootSecretKey == ""
+	lacksAccessKey := c.RootAccessKey == "" && c.RootSecretKey != ""
+	if lacksSecretKey || (lacksAccessKey && c.Secure) {
 		return errors.New("s3g: an administrator needs both mini.s3g.root.access.key and mini.s3g.root.secret.key")
 	}
 	for _, d := range c.Domains {

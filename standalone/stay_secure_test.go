@@ -123,3 +123,17 @@ func TestDisksWithRecoveredMetadataStaySecure(t *testing.T) {
 	}
 	start(t, o)
 }
+
+// The guides export the root password, and the variable is still set when the user starts an open store.
+func TestPasswordWithoutItsKeyStopsOnlyASecureStore(t *testing.T) {
+	for mode, starts := range map[string]bool{"false": true, "true": false} {
+		settings := set(t, map[string]string{"ozone.security.enabled": mode, "mini.s3g.root.secret.key": "password"})
+		store, err := Start(t.Context(), Options{DataDir: testenv.FastTempDir(t), Conf: settings})
+		if err == nil {
+			err = store.Close()
+		}
+		if (err == nil) != starts {
+			t.Errorf("secure = %s: got %v, want a start = %v", mode, err, starts)
+		}
+	}
+}
