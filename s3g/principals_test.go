@@ -179,7 +179,8 @@ func TestLocationConstraint(t *testing.T) {
 		`"Condition":{"StringEquals":{"s3:LocationConstraint":"eu-west-1"}}}}`); err != nil {
 		t.Fatal(err)
 	}
-	if err := dir.Change(t.Context(), iam.User, "bob", attachPolicies("arn:aws:iam::"+identity.AccountID+":policy/regions")); err != nil {
+	regions := attachPolicies("arn:aws:iam::" + identity.AccountID + ":policy/regions")
+	if err := dir.Change(t.Context(), iam.User, "bob", regions); err != nil {
 		t.Fatal(err)
 	}
 	in := func(region string) string {

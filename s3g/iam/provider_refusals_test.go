@@ -280,7 +280,8 @@ func TestTransitiveTagsAreRefused(t *testing.T) {
 	t.Parallel()
 	checkRefusals(t, "NotImplemented", map[string][]string{
 		"without a role": {"ann AssumeRole <TransitiveTagKeys.member.1=team|>"},
-		"parameter":      {"ann" + assumeR + " TransitiveTagKeys<.member.1=team|=>"}, // SDKs send an empty list like this
+		// SDKs send an empty list as a parameter without a value.
+		"parameter": {"ann" + assumeR + " TransitiveTagKeys<.member.1=team|=>"},
 	})
 	p := newIdentityProvider(t)
 	p.turnOnSingleSignOn()
