@@ -53,6 +53,9 @@ func TestForgottenSettingDoesNotOpenAStore(t *testing.T) {
 				if step.setting != "" {
 					settings["ozone.security.enabled"] = step.setting
 				}
+				if step.want != nil { // a store in one folder would bring this file back before om opens
+					_ = os.Remove(filepath.Join(dir, disks.SecretKey))
+				}
 				before := filesIn(t, dir)
 				store, err := open(t, dir, set(t, settings))
 				if !errors.Is(err, step.want) {
