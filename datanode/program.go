@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
@@ -57,6 +58,7 @@ func openConfigured(c *conf.Config, traces trace.TracerProvider, log zerolog.Log
 		return nil, err
 	}
 	cfg.Traces = traces
+	cfg.Mode = new(securemode.FromConf(c))
 	return OpenSeparate(cfg, log)
 }
 

@@ -7,12 +7,15 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om"
@@ -37,6 +40,17 @@ func TestForgottenSettingDoesNotOpenAStore(t *testing.T) {
 			cfg.Address = ""
 			cfg.HTTPAddress = ""
 			return om.Open(cfg, zerolog.Nop())
+		},
+		"separate datanode": func(t *testing.T, dir string, c *conf.Config) (io.Closer, error) {
+			key := filepath.Join(t.TempDir(), adminkey.FileName)
+			err := errors.Join(os.WriteFile(key, []byte(strings.Repeat("ab", 32)), 0o600), c.SetDefaults(map[string]string{
+				"hdds.datanode.dir": dir + "/1," + dir + "/2", "hdds.container.ipc.port": "0",
+				"hdds.datanode.http-address": "", "ozone.om.address": "127.0.0.1:1", "ozone.admin.key.file": key,
+			}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return datanode.Program().Open(t.Context(), c, nil, zerolog.Nop())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

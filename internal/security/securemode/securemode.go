@@ -1,5 +1,6 @@
-// Package securemode keeps a forgotten setting from opening a store. A secure start leaves a marker file in om's
-// directory. A store with that file starts in open mode only if its settings say so, and that start removes the file.
+// Package securemode keeps a forgotten setting from opening a store. A secure start leaves a marker file in the
+// directory of om, and in those of a separate datanode. A server with that file starts in open mode only if its
+// settings say so, and that start removes the file.
 package securemode
 
 import (
@@ -33,38 +34,38 @@ func FromConf(c *conf.Config) Mode {
 	return Mode{Secure: c.Bool(setting), IsExplicit: c.IsSet(setting)}
 }
 
-// IsMarked reports whether om's directory omDir has the marker.
-func IsMarked(omDir string) (bool, error) { return presence.Exists(filepath.Join(omDir, Marker)) }
+// IsMarked reports whether a server's directory has the marker.
+func IsMarked(dir string) (bool, error) { return presence.Exists(filepath.Join(dir, Marker)) }
 
-// Check returns ErrWasSecure if the store with om's directory omDir has run in secure mode, and would now be open
+// Check returns ErrWasSecure if the server with the directory dir has run in secure mode, and would now be open
 // without having been told to. It changes nothing.
-func (m Mode) Check(omDir string) error {
+func (m Mode) Check(dir string) error {
 	if m.Secure || m.IsExplicit {
 		return nil
 	}
-	wasSecure, err := IsMarked(omDir)
+	wasSecure, err := IsMarked(dir)
 	if err != nil || !wasSecure {
 		return err
 	}
-	return ozerr.Wrap(ozerr.InvalidRequest, ErrWasSecure, "%s", omDir)
+	return ozerr.Wrap(ozerr.InvalidRequest, ErrWasSecure, "%s", dir)
 }
 
-// Record durably creates the marker in omDir for secure mode, and removes it if the user has chosen open mode.
-func (m Mode) Record(omDir string) error {
-	exists, err := IsMarked(omDir)
+// Record durably creates the marker in dir for secure mode, and removes it if the user has chosen open mode.
+func (m Mode) Record(dir string) error {
+	exists, err := IsMarked(dir)
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(omDir, Marker)
+	path := filepath.Join(dir, Marker)
 	switch {
 	case m.Secure && !exists:
-		if err := atomicfile.MkdirAll(omDir, 0o750); err != nil { // a recovered disk may have lost the directory
+		if err := atomicfile.MkdirAll(dir, 0o750); err != nil { // a recovered disk may have lost the directory
 			return err
 		}
 		_, err := atomicfile.CreateFile(path, nil)
 		return err
 	case !m.Secure && m.IsExplicit && exists:
-		return errors.Join(os.Remove(path), atomicfile.Sync(omDir))
+		return errors.Join(os.Remove(path), atomicfile.Sync(dir))
 	}
 	return nil
 }
