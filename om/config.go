@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"path/filepath"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -29,7 +28,7 @@ import (
 // defaults. An empty address means no listener.
 type Config struct {
 	ID          string `conf:"ozone.om.node.id"`
-	Dir         string `conf:"ozone.om.db.dirs"` // required
+	Dir         string // required; see conf.Config.OMDir
 	Address     string `conf:"ozone.om.address"` // port 0 picks one
 	HTTPAddress string `conf:"ozone.om.http-address"`
 	Machine     string `conf:"mini.machine.name"`
@@ -149,9 +148,7 @@ func FromConf(settings *conf.Config) (Config, error) {
 	cfg.ModeIsExplicit = securemode.FromConf(settings).IsExplicit
 	cfg.History.WindowIsDefault = !settings.IsSet("mini.om.undo.window")
 	cfg.WriteSettingsXML = settings.WriteXML
-	if base := settings.String("ozone.metadata.dirs"); cfg.Dir == "" && base != "" {
-		cfg.Dir = filepath.Join(base, "om")
-	}
+	cfg.Dir = settings.OMDir()
 	cfg.DiskLimit = dirsize.NewLimit(cfg.Dir, cfg.Raft.DiskCapacity)
 	if err := cfg.addressesFrom(settings); err != nil {
 		return cfg, fmt.Errorf("om: %w", err)

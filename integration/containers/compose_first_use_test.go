@@ -82,6 +82,16 @@ func TestComposeFirstUse(t *testing.T) {
 		list := c.run("exec", "-T", "om", "ozone", "admin", "datanode", "list")
 		return list, strings.Count(list, "HEALTHY") == 5
 	})
+
+	t.Log("the explicit setting opens the store, also for the command line")
+	c.write("docker-config", openSettings+"OZONE-SITE.XML_ozone.security.enabled=false\n")
+	c.run("up", "-d", "--scale", "datanode=5")
+	c.awaitStatus("5 datanodes")
+	anonymous := s3raw.New(c.gateway("s3g").Endpoint)
+	testenv.Eventually(t, "anybody can read", func() bool {
+		code, _, _ := anonymous.Get("/bucket1/key")
+		return code == http.StatusOK
+	})
 }
 
 // keepThreeCopies takes a cluster from one datanode to three, and checks that bucket1 then needs none in particular.

@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"os/user"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
@@ -124,10 +126,17 @@ func adminKeyFile(c *conf.Config) (string, error) {
 	if err != nil {
 		return "", ozerr.Wrap(ozerr.AdminKeyRefused, err, "admin key")
 	}
-	if !exists {
+	if !exists || lastRanInOpenMode(c.OMDir()) { // the file stays when a secured store is opened again
 		return "", nil
 	}
 	return path, nil
+}
+
+// lastRanInOpenMode reports whether omDir is the directory of an om, and lacks the marker of secure mode. If the
+// directory is unreadable or on another machine, the result is false.
+func lastRanInOpenMode(omDir string) bool {
+	names, err := presence.Names(omDir)
+	return err == nil && len(names) > 0 && !slices.Contains(names, securemode.Marker)
 }
 
 // NeedsAdminKey reports whether the store is secure according to the configuration.
