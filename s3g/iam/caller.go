@@ -31,6 +31,7 @@ type Caller struct {
 	accessKey AccessKeyDetails // of the access key that signed the request, or began the session
 	actor     string           // of a session; see Actor
 	firstKey  string           // of a session; see PermanentKey
+	firstUser string           // of a session: the id of the user of firstKey
 	keyProof  []byte           // of a session: that firstKey had its present secret
 }
 

@@ -135,7 +135,7 @@ func (s *Service) sessionOwner(ctx context.Context, find FindCredential, state *
 }
 
 // authenticateSessionStarter returns the user of permanentKey, the access key that began a session. It fails if that
-// key is no longer valid, or if its secret has changed since. session.Proof is a hash of the original secret.
+// key is no longer valid, or has another secret or user by now. session.Proof is a hash of the original secret.
 func (s *Service) authenticateSessionStarter(ctx context.Context, find FindCredential, permanentKey string,
 	session *token) (*Caller, error) {
 	const noSessionToken = ""
@@ -146,7 +146,9 @@ func (s *Service) authenticateSessionStarter(ctx context.Context, find FindCrede
 	if err != nil {
 		return nil, err
 	}
-	if needsNoProof || hmac.Equal(session.Proof, s.sealer.proof(secret)) {
+	hasSameSecret := needsNoProof || hmac.Equal(session.Proof, s.sealer.proof(secret))
+	hasSameUser := session.FirstUser == "" || session.FirstUser == user.ID
+	if hasSameSecret && hasSameUser {
 		return user, nil
 	}
 	return nil, s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", session.Key) // the key that the client has sent
