@@ -20,6 +20,11 @@ const maxMembersInChange = 99
 // maxMembersInChange users change in one step.
 func (d *Directory) SetMembership(ctx context.Context, group string, users []string, isMember bool) error {
 	users = slices.Compact(slices.Sorted(slices.Values(users)))
+	// The sender comes last, because its own change may take away its right to the others.
+	sender := senderIn(ctx).Caller.User
+	if i := slices.Index(users, sender); i >= 0 {
+		users = append(slices.Delete(users, i, i+1), sender)
+	}
 	for {
 		batch := users[:min(len(users), maxMembersInChange)]
 		err := d.Update(ctx, func(tx *Tx) error {

@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -10,10 +11,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
+const adminPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["admin:*"]}]}`
+
 // An import is authorized again before each of its changes, some of which concern its own sender.
 func TestImportThatChangesItsSender(t *testing.T) {
 	t.Parallel()
-	const adminPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["admin:*"]}]}`
 	exportWith := func(secret string, edit func(*api.IAM)) *api.IAM {
 		export := api.NewIAM()
 		export.Policies["admins"] = []byte(adminPolicy)
@@ -68,6 +70,30 @@ func TestImportThatChangesItsSender(t *testing.T) {
 				t.Error("root's import has not added the last key")
 			}
 		})
+	}
+}
+
+// Many members leave a group in several changes, and the sender's right may come from that group.
+func TestSenderLeavesItsGroupLast(t *testing.T) {
+	t.Parallel()
+	export := api.NewIAM()
+	members := []string{"boss"}
+	for i := range 100 {
+		members = append(members, fmt.Sprint("user", i))
+	}
+	for _, name := range members {
+		export.Users[name] = api.User{SecretKey: "the-secret", Status: api.Enabled}
+	}
+	export.Groups["admins"] = api.Group{Status: api.Enabled, Members: members}
+	export.GroupPolicies["admins"] = api.Attached{Policies: "admins"}
+	export.Policies["admins"] = []byte(adminPolicy)
+	s := newStore(t, "root")
+	s.importUsers(export, "")
+
+	s.answers(conformance.Signer{AccessKey: "boss", Secret: "the-secret"}, "PUT /minio/admin/v3/update-group-members",
+		`{"group":"admins","isRemove":true,"members":["`+strings.Join(members, `","`)+`"]}`, 200)
+	if left := len(s.state().Members("admins")); left != 0 {
+		t.Errorf("got %d members, want none", left)
 	}
 }
 
