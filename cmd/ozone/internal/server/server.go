@@ -174,6 +174,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
+	cmdlocal.MakePrivate(s.Home) // the store's folder may be there
 	o.Announce = s.Running
 	o.Prepare = func(ctx context.Context, store *client.Client) error {
 		defer probes.stop() // the gateway needs the port

@@ -233,6 +233,25 @@ func checkServer(t *testing.T, c *standalone.Cluster) {
 	}
 }
 
+// A restore into ~/.ozone/local creates that folder for the group, and advises "ozone server".
+func TestOzoneFolderIsPrivate(t *testing.T) {
+	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Home: t.TempDir()}}
+	dir := filepath.Join(s.Home, ".ozone", "local")
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		t.Fatal(err)
+	}
+	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0"}, []string{dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	if info, err := os.Stat(filepath.Dir(dir)); err != nil {
+		t.Error(err)
+	} else if got := info.Mode().Perm(); got != 0o700 {
+		t.Errorf("got the mode %o, want 700", got)
+	}
+}
+
 // If the port of S3 is taken, the error says what to do.
 func TestAddressInUse(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
