@@ -44,6 +44,13 @@ export async function openModePage(app) {
     h('p', { class: 'dim' }, 'Existing buckets and objects remain.'))];
 }
 
+/** Says how the variable reaches an "ozone server" that is not started from a shell. */
+function passOnPassword() {
+  return [h('strong', {}, 'Without the variable, the password is minioadmin.'), ' With Docker, put ',
+    h('code', {}, '-e OZONE_ROOT_SECRET_KEY'), ' before the name of the image. With systemd, set the variable in ',
+    h('code', {}, '/etc/ozone/administrator.env'), '.'];
+}
+
 function howToSecure({ StartCommand: start, CommandPrefix: prefix }) {
   // The command is meant to be pasted, so a placeholder would become the password.
   const secret = Array.from(crypto.getRandomValues(new Uint32Array(4)), n => n.toString(36)).join('');
@@ -56,7 +63,7 @@ function howToSecure({ StartCommand: start, CommandPrefix: prefix }) {
     return ['Stop ', h('code', {}, start), ', and set the password in its terminal:',
       command(`export OZONE_ROOT_SECRET_KEY=${secret}`),
       'Then start it again with these options at the end:', command(options.join(' \\\n')),
-      start === 'ozone local run' ? 'With make, write them in one line: make run RUN=\'OPTIONS\'' : ''];
+      start === 'ozone local run' ? 'With make, write them in one line: make run RUN=\'OPTIONS\'' : passOnPassword()];
   }
   const compose = prefix.match(/^docker[- ]compose/)?.[0];
   if (compose) {
