@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/security/passwordkey"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -19,7 +20,7 @@ import (
 
 func TestWaitingRequestStoresNothingMore(t *testing.T) {
 	testenv.Medium(t)
-	t.Setenv(cheapPasswords, "true")
+	t.Setenv(passwordkey.CheapInTests, "true")
 	all := samples()
 	if testenv.Race {
 		all = slices.DeleteFunc(all, func(s sample) bool { return !s.typical })

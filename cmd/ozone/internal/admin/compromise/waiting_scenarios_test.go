@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/passwordkey"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 )
 
@@ -14,7 +15,7 @@ const afterFirstRead = 2
 // In MinIO's admin API, the rights that a request needs follow from the state: from the policies that the names stand
 // for, and from those that a user or a group has.
 func TestNeedsOfAWaitingRequestAreWorkedOutAgain(t *testing.T) {
-	t.Setenv(cheapPasswords, "true")
+	t.Setenv(passwordkey.CheapInTests, "true")
 	deny := func(statement string) string {
 		return "PutUserPolicy UserName=app PolicyName=deny PolicyDocument=" +
 			policyOf(`{"Effect":"Deny","Resource":"*",`+statement+`}`)
@@ -74,7 +75,7 @@ func TestNeedsOfAWaitingRequestAreWorkedOutAgain(t *testing.T) {
 
 // A new password enables a user. A password that another request sets in between must not get that benefit.
 func TestPasswordSetInBetweenIsNotEnabled(t *testing.T) {
-	t.Setenv(cheapPasswords, "true")
+	t.Setenv(passwordkey.CheapInTests, "true")
 	s := newStage(t)
 	initial := s.documents()
 	gateway := s.newGateway()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/admin/compromise"
+	"github.com/mini-ozone/mini-ozone/internal/security/passwordkey"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 )
@@ -40,7 +41,7 @@ func sessionSamples() []sessionSample {
 // that the request still yields must not outlive one that was issued just before the request began.
 func TestWaitingSessionEndsLikeAnEarlierOne(t *testing.T) {
 	testenv.Medium(t)
-	t.Setenv(cheapPasswords, "true")
+	t.Setenv(passwordkey.CheapInTests, "true")
 	status := func(name, status string) string { return "PUT set-user-status?accessKey=" + name + "&status=" + status }
 	denyEarlier := policyOf(`{"Effect":"Allow","Action":"*","Resource":"*"}`,
 		`{"Effect":"Deny","Action":"*","Resource":"*","Condition":{"DateLessThan":{"aws:TokenIssueTime":"$now"}}}`)

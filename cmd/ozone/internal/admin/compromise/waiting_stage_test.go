@@ -39,8 +39,6 @@ import (
 const (
 	password = "password-of-all"
 	account  = "arn:aws:iam::000000000000:"
-	// cheapPasswords is passwordkey.CheapInTests, spelled out so that these tests compile in earlier builds too.
-	cheapPasswords = "MINI_OZONE_TEST_CHEAP_PASSWORDS"
 )
 
 // A stage is a secure store with the entities of the function setup. Root has a gateway of its own.
