@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"path/filepath"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -28,7 +29,7 @@ import (
 // defaults. An empty address means no listener.
 type Config struct {
 	ID          string `conf:"ozone.om.node.id"`
-	Dir         string // required; see conf.Config.OMDir
+	Dir         string `conf:"ozone.om.db.dirs"` // required
 	Address     string `conf:"ozone.om.address"` // port 0 picks one
 	HTTPAddress string `conf:"ozone.om.http-address"`
 	Machine     string `conf:"mini.machine.name"`
@@ -148,7 +149,9 @@ func FromConf(settings *conf.Config) (Config, error) {
 	cfg.ModeIsExplicit = securemode.FromConf(settings).IsExplicit
 	cfg.History.WindowIsDefault = !settings.IsSet("mini.om.undo.window")
 	cfg.WriteSettingsXML = settings.WriteXML
-	cfg.Dir = settings.OMDir()
+	if base := settings.String("ozone.metadata.dirs"); cfg.Dir == "" && base != "" {
+		cfg.Dir = filepath.Join(base, "om")
+	}
 	cfg.DiskLimit = dirsize.NewLimit(cfg.Dir, cfg.Raft.DiskCapacity)
 	if err := cfg.addressesFrom(settings); err != nil {
 		return cfg, fmt.Errorf("om: %w", err)

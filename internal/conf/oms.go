@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"path/filepath"
 	"slices"
 	"strconv"
 )
@@ -99,15 +98,6 @@ func (c *Config) omNode(service, id string) (OM, error) {
 	}
 	om.Raft = net.JoinHostPort(host, strconv.Itoa(port))
 	return om, nil
-}
-
-// OMDir returns the directory of the om on this machine, or "" if none is configured.
-func (c *Config) OMDir() string {
-	dir := c.String("ozone.om.db.dirs")
-	if base := c.String("ozone.metadata.dirs"); dir == "" && base != "" {
-		return filepath.Join(base, "om")
-	}
-	return dir
 }
 
 // OMAddresses returns the RPC addresses of the cluster's oms.

@@ -11,7 +11,6 @@ import (
 	"io"
 	"os"
 	"os/user"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,7 +20,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
-	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
@@ -120,23 +118,19 @@ func adminKeyFile(c *conf.Config) (string, error) {
 		return path, nil // the file must exist, so let the caller fail if it does not
 	}
 
+	if c.IsSet("ozone.security.enabled") { // the file stays when this setting opens a secured store again
+		return "", nil
+	}
 	// We have the settings of a metadata server with security turned off. Such a server creates the key file only when
 	// it first starts with security on, so a missing file just means that there is no key yet.
 	exists, err := presence.Exists(path)
 	if err != nil {
 		return "", ozerr.Wrap(ozerr.AdminKeyRefused, err, "admin key")
 	}
-	if !exists || lastRanInOpenMode(c.OMDir()) { // the file stays when a secured store is opened again
+	if !exists {
 		return "", nil
 	}
 	return path, nil
-}
-
-// lastRanInOpenMode reports whether omDir is the directory of an om, and lacks the marker of secure mode. If the
-// directory is unreadable or on another machine, the result is false.
-func lastRanInOpenMode(omDir string) bool {
-	names, err := presence.Names(omDir)
-	return err == nil && len(names) > 0 && !slices.Contains(names, securemode.Marker)
 }
 
 // NeedsAdminKey reports whether the store is secure according to the configuration.
