@@ -20,7 +20,8 @@ func (s *Server) keepSecureMode() error {
 		}
 	}
 	for _, dir := range s.id.dirs {
-		if err := s.cfg.Mode.Record(dir); err != nil { // a full disk must stay in use
+		err := within(s.cfg.DiskCheck.Timeout, dir, func() error { return s.cfg.Mode.Record(dir) })
+		if err != nil { // a full or hanging disk must not keep the datanode from starting
 			s.log.Warn().Err(err).Msg("could not record whether the store is secure; the next start tries again")
 		}
 	}
