@@ -102,8 +102,8 @@ func (c *Config) Validate() error {
 	lacksSecretKey := c.RootAccessKey != "" && c.RootSecretKey == ""
 	lacksAccessKey := c.RootAccessKey == "" && c.RootSecretKey != ""
 	if lacksSecretKey || (lacksAccessKey && c.Secure) {
-		return errors.New("s3g: an administrator needs both mini.s3g.root.access.key and mini.s3g.root.secret.key " +
-			"(or the variables OZONE_ROOT_ACCESS_KEY and OZONE_ROOT_SECRET_KEY)")
+		return errors.New("s3g: an administrator needs both mini.s3g.root.access.key and mini.s3g.root.secret.key; " +
+			"the server also reads its variables OZONE_ROOT_ACCESS_KEY and OZONE_ROOT_SECRET_KEY")
 	}
 	for _, d := range c.Domains {
 		if !isDomain(d) {

@@ -21,8 +21,7 @@ const setting = "ozone.security.enabled"
 
 // ErrWasSecure refuses a start that would open a secured store.
 var ErrWasSecure = errors.New("this store has run in secure mode, so nothing was changed: start it with " + setting +
-	"=true and its root credentials (OZONE_ROOT_ACCESS_KEY and OZONE_ROOT_SECRET_KEY), " +
-	"or open it to everybody with " + setting + "=false")
+	"=true and its root credentials, or open it to everybody with " + setting + "=false")
 
 // Mode is the mode in which a store starts.
 type Mode struct {
