@@ -44,26 +44,27 @@ export async function openModePage(app) {
     h('p', { class: 'dim' }, 'Existing buckets and objects remain.'))];
 }
 
-/** Says how the variable reaches an "ozone server" that is not started from a shell. */
-function passOnPassword() {
-  return [h('strong', {}, 'Without the variable, the password is minioadmin.'), ' With Docker, put ',
-    h('code', {}, '-e OZONE_ROOT_SECRET_KEY'), ' before the name of the image. With systemd, set the variable in ',
-    h('code', {}, '/etc/ozone/administrator.env'), '.'];
-}
-
 function howToSecure({ StartCommand: start, CommandPrefix: prefix }) {
   // The command is meant to be pasted, so a placeholder would become the password.
   const secret = Array.from(crypto.getRandomValues(new Uint32Array(4)), n => n.toString(36)).join('');
   const settings = [
     'ozone.security.enabled=true', 'mini.s3g.root.access.key=admin', `mini.s3g.root.secret.key=${secret}`,
   ];
+  // Other users of the machine can read a command line, so the password goes into a variable.
+  if (start === 'ozone server') {
+    return ['Stop ', h('code', {}, start), ', and set these variables. ',
+      h('strong', {}, 'If they do not reach the server, its key and password are minioadmin.'),
+      command('export MINIO_ROOT_USER=admin', `export MINIO_ROOT_PASSWORD=${secret}`),
+      'Docker needs each variable in an option ', h('code', {}, '--env'), ', and systemd reads them from ',
+      h('code', {}, '/etc/ozone/administrator.env'), '. Then start the server again with this option at the end:',
+      command(`-D ${settings[0]}`)];
+  }
   if (start) {
-    // Other users of the machine can read a command line, so the password goes into a variable.
     const options = settings.slice(0, -1).map(setting => `-D ${setting}`);
     return ['Stop ', h('code', {}, start), ', and set the password in its terminal:',
       command(`export OZONE_ROOT_SECRET_KEY=${secret}`),
       'Then start it again with these options at the end:', command(options.join(' \\\n')),
-      start === 'ozone local run' ? 'With make, write them in one line: make run RUN=\'OPTIONS\'' : passOnPassword()];
+      'With make, write them in one line: make run RUN=\'OPTIONS\''];
   }
   const compose = prefix.match(/^docker[- ]compose/)?.[0];
   if (compose) {
