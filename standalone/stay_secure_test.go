@@ -43,10 +43,13 @@ func TestForgottenSettingDoesNotOpenAStore(t *testing.T) {
 		},
 		"separate datanode": func(t *testing.T, dir string, c *conf.Config) (io.Closer, error) {
 			key := filepath.Join(t.TempDir(), adminkey.FileName)
-			err := errors.Join(os.WriteFile(key, []byte(strings.Repeat("ab", 32)), 0o600), c.SetDefaults(map[string]string{
+			if err := os.WriteFile(key, []byte(strings.Repeat("ab", 32)), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			err := c.SetDefaults(map[string]string{
 				"hdds.datanode.dir": dir + "/1," + dir + "/2", "hdds.container.ipc.port": "0",
 				"hdds.datanode.http-address": "", "ozone.om.address": "127.0.0.1:1", "ozone.admin.key.file": key,
-			}))
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
