@@ -31,7 +31,7 @@ type Caller struct {
 	accessKey AccessKeyDetails // of the access key that signed the request, or began the session
 	actor     string           // of a session; see Actor
 	firstKey  string           // of a session; see PermanentKey
-	firstUser string           // of a session: the id of the user of firstKey
+	firstUser string           // of a role's session; see permanentUser
 	keyProof  []byte           // of a session: that firstKey had its present secret
 }
 
@@ -47,6 +47,14 @@ func (c *Caller) Holder() string {
 func (c *Caller) ofUserSession() bool {
 	keepsUserARN := c.Temporary && strings.HasPrefix(c.ARN, arnPrefix) // other sessions get an ARN of STS
 	return keepsUserARN || c.isFederated()
+}
+
+// permanentUser returns the id of the user whose access key signed the request, or began the session.
+func (c *Caller) permanentUser() string {
+	if strings.HasPrefix(c.ARN, stsPrefix+"assumed-role/") {
+		return c.firstUser
+	}
+	return c.ID
 }
 
 func (c *Caller) isFederated() bool { return strings.Contains(c.ARN, ":federated-user/") }

@@ -31,7 +31,6 @@ func (s *State) sessionCaller(owner *Caller, session *token) *Caller {
 	// Remember which access key began the session, and the hash of its secret. If the caller begins a further session,
 	// that one must also end when the key is revoked.
 	caller.firstKey = session.FirstKey
-	caller.firstUser = session.FirstUser
 	caller.keyProof = session.Proof
 
 	// Two kinds of sessions have an id and an ARN of their own, instead of the owner's.
@@ -61,6 +60,7 @@ func (c *Caller) becomeRoleSession(session *token) {
 	sessionID := c.ID + ":" + session.Session
 	sessionARN := stsPrefix + "assumed-role/" + roleName + "/" + session.Session
 	c.becomeSession(sessionID, sessionARN)
+	c.firstUser = session.FirstUser
 
 	c.ConditionKeys["aws:principaltype"] = []string{"AssumedRole"}
 	if session.Provider != "" {

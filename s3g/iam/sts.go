@@ -160,10 +160,11 @@ func (c *call) tieToPermanentKey(session *token) {
 	if c.Caller.Temporary {
 		// The caller is itself a session, and passes on the proof for the key that began it.
 		session.Proof = c.Caller.keyProof
-		session.FirstUser = c.Caller.firstUser
 	} else {
 		session.Proof = c.sealer.proof(c.Secret)
-		session.FirstUser = c.Caller.ID
+	}
+	if session.Kind == roleSession { // any other session has the user's id in session.ID
+		session.FirstUser = c.Caller.permanentUser()
 	}
 }
 
