@@ -174,7 +174,6 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
-	cmdlocal.MakePrivate(s.Home) // the store's folder may be there
 	o.Announce = s.Running
 	o.Prepare = func(ctx context.Context, store *client.Client) error {
 		defer probes.stop() // the gateway needs the port
@@ -188,6 +187,8 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
+	// The store's folder may be in ~/.ozone. This comes after the start, because a refused start creates nothing.
+	cmdlocal.MakePrivate(s.Home)
 	if err := o.recordFolders(cluster.Folders()); err != nil { // a full system disk must not stop the store
 		fmt.Fprintln(s.Err, "WARNING: the folders of the store were not recorded:", err)
 	}
