@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -105,10 +106,23 @@ func (s *Set) reconcileDisks(ctx context.Context) error {
 // retry delay has passed. A Disk is examined only once, so the folder gets a fresh Disk that replaces the old one.
 func (s *Set) reexamineUnusedFolders() {
 	for _, disk := range s.all() {
-		if fresh := disk.renewIfDue(); fresh != nil {
-			s.register(fresh)
-			fresh.enqueue(func() { _ = fresh.examine(&s.opts) }) // examine also records its error in the Disk
+		fresh := disk.renewIfDue()
+		if fresh == nil {
+			continue
 		}
+		s.register(fresh)
+		fresh.enqueue(func() {
+			err := fresh.examine(&s.opts) // examine also records its error in the Disk
+			if !errors.Is(err, dirlock.ErrInUse) {
+				return
+			}
+			// The old Disk releases its lock in the background, and may hang, so nothing has waited for the release.
+			disk.enqueue(func() {
+				if disk.lock != nil { // otherwise another process has the lock, and the usual retry applies
+					fresh.requestExamination()
+				}
+			})
+		})
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
 func TestSwapDiskWhileRunning(t *testing.T) {
@@ -306,4 +307,25 @@ func TestNewDiskReplacesOneWhosePathIsTaken(t *testing.T) {
 	} else if now.member(lost) != nil {
 		t.Errorf("the member disks are %+v, want them without the lost disk %s", now.Members, lost)
 	}
+}
+
+// A Disk releases its folder in the background, so the next Disk for that folder can come too early for the lock.
+func TestFolderReturnsOnceTheStoreHasReleasedItsOwnLock(t *testing.T) {
+	s := newShelf(t, 3)
+	failed := s.disk(3)
+	thaw := s.hang(3)
+	failed.Fail(errors.New("an I/O error"))
+	failed.requestExamination()
+	s.must(s.set.reconcileDisks(t.Context()))
+	<-s.disk(3).enqueue(func() {})
+	if err := s.disk(3).Ended(); !errors.Is(err, dirlock.ErrInUse) {
+		t.Fatalf("the second examination: %v, want a locked folder", err)
+	}
+
+	thaw()
+	<-failed.enqueue(func() {})
+	if s.disk(3).renewIfDue() == nil {
+		t.Fatal("the folder waits for a retry, although its lock is free")
+	}
+	s.await("+++")
 }
