@@ -408,6 +408,8 @@ func (d *Disk) renewIfDue() *Disk {
 		return nil
 	case d.changed: // a folder that has changed is due at once
 		return &Disk{Path: d.Path, fs: d.fs, limit: d.limit, pause: shortestPause}
+	case errors.Is(d.ended, dirlock.ErrInUse): // often by an earlier Disk, which releases the lock in the background
+		return &Disk{Path: d.Path, fs: d.fs, limit: d.limit, pause: d.pause}
 	case !d.retryAt.IsZero() && time.Now().After(d.retryAt):
 		return &Disk{Path: d.Path, fs: d.fs, limit: d.limit, pause: min(2*d.pause, longestPause)}
 	}

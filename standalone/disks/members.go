@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -102,27 +101,14 @@ func (s *Set) reconcileDisks(ctx context.Context) error {
 	return err
 }
 
-// reexamineUnusedFolders begins a new examination of each folder that is out of use, if the folder has changed or its
-// retry delay has passed. A Disk is examined only once, so the folder gets a fresh Disk that replaces the old one.
+// reexamineUnusedFolders begins a new examination of each folder that is out of use, if the folder has changed or was
+// locked, or its retry delay has passed. A Disk is examined only once, so a fresh Disk replaces the old one.
 func (s *Set) reexamineUnusedFolders() {
 	for _, disk := range s.all() {
-		fresh := disk.renewIfDue()
-		if fresh == nil {
-			continue
+		if fresh := disk.renewIfDue(); fresh != nil {
+			s.register(fresh)
+			fresh.enqueue(func() { _ = fresh.examine(&s.opts) }) // examine also records its error in the Disk
 		}
-		s.register(fresh)
-		fresh.enqueue(func() {
-			err := fresh.examine(&s.opts) // examine also records its error in the Disk
-			if !errors.Is(err, dirlock.ErrInUse) {
-				return
-			}
-			// The old Disk releases its lock in the background, and may hang, so nothing has waited for the release.
-			disk.enqueue(func() {
-				if disk.lock != nil { // otherwise another process has the lock, and the usual retry applies
-					fresh.requestExamination()
-				}
-			})
-		})
 	}
 }
 

@@ -309,17 +309,19 @@ func TestNewDiskReplacesOneWhosePathIsTaken(t *testing.T) {
 	}
 }
 
-// A Disk releases its folder in the background, so the next Disk for that folder can come too early for the lock.
-func TestFolderReturnsOnceTheStoreHasReleasedItsOwnLock(t *testing.T) {
+// A Disk releases its folder in the background, so later Disks for that folder can come too early for the lock.
+func TestFolderReturnsOnceItsLockIsFree(t *testing.T) {
 	s := newShelf(t, 3)
 	failed := s.disk(3)
 	thaw := s.hang(3)
 	failed.Fail(errors.New("an I/O error"))
-	failed.requestExamination()
-	s.must(s.set.reconcileDisks(t.Context()))
-	<-s.disk(3).enqueue(func() {})
-	if err := s.disk(3).Ended(); !errors.Is(err, dirlock.ErrInUse) {
-		t.Fatalf("the second examination: %v, want a locked folder", err)
+	for range 2 {
+		s.disk(3).requestExamination()
+		s.must(s.set.reconcileDisks(t.Context()))
+		<-s.disk(3).enqueue(func() {})
+		if err := s.disk(3).Ended(); !errors.Is(err, dirlock.ErrInUse) {
+			t.Fatalf("got %v, want a locked folder", err)
+		}
 	}
 
 	thaw()
