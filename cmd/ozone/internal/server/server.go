@@ -174,6 +174,9 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(append([]string{o.DataDir}, o.DataDirs...), isInOzoneFolder) {
+		cmdlocal.MakePrivate(s.Home) // before the store writes there
+	}
 	o.Announce = s.Running
 	o.Prepare = func(ctx context.Context, store *client.Client) error {
 		defer probes.stop() // the gateway needs the port
@@ -187,7 +190,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
-	// The store's folder may be in ~/.ozone. This comes after the start, because a refused start creates nothing.
+	// A link or a cluster's URL may lead into ~/.ozone too. A refused start must not create that folder needlessly.
 	cmdlocal.MakePrivate(s.Home)
 	if err := o.recordFolders(cluster.Folders()); err != nil { // a full system disk must not stop the store
 		fmt.Fprintln(s.Err, "WARNING: the folders of the store were not recorded:", err)
@@ -200,6 +203,11 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 		fmt.Fprintf(s.Err, "WARNING: no HTTPS, because %s has no %s\n", o.certsDir, certificateFile)
 	}
 	return cluster, nil
+}
+
+func isInOzoneFolder(dir string) bool {
+	absolute, _ := filepath.Abs(dir) // if this fails, so does the start
+	return strings.Contains(absolute+"/", "/.ozone/")
 }
 
 // chooseFolders configures where the store keeps its data. args names a single folder, several folders on this machine,

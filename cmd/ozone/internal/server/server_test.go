@@ -252,6 +252,26 @@ func TestOzoneFolderIsPrivate(t *testing.T) {
 	}
 }
 
+// A start that fails late has already created the store.
+func TestOzoneFolderIsPrivateAfterAFailedStart(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Home: t.TempDir()}}
+	dir := filepath.Join(s.Home, ".ozone", "data")
+	_, err = start(t.Context(), s, testConfig(t), options{address: taken.Addr().String()}, []string{dir})
+	if ozerr.CodeOf(err) != "ADDRESS_IN_USE" {
+		t.Fatalf("got %v, want ADDRESS_IN_USE", err)
+	}
+	if info, err := os.Stat(filepath.Dir(dir)); err != nil {
+		t.Error(err)
+	} else if got := info.Mode().Perm(); got != 0o700 {
+		t.Errorf("got the mode %o, want 700", got)
+	}
+}
+
 // If the port of S3 is taken, the error says what to do.
 func TestAddressInUse(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
