@@ -29,6 +29,8 @@ type Config struct {
 	Exclude []string `conf:"mini.backup.exclude"`
 	// Address is where the blocks of the backup are served during a restore, and while the store lacks blocks.
 	Address string `conf:"mini.backup.address"`
+	// NoReadAhead makes a restored store download only what its clients read, and nothing that follows in the backup.
+	NoReadAhead bool
 
 	Memory      memory.Budget  // of the gateway; 0 is ample
 	AdminKey    []byte         // nil in open mode

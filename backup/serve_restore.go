@@ -185,7 +185,11 @@ func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*d
 	if err != nil {
 		return nil, err
 	}
-	return newDatanode(ctx, repo, NewCatalog(point.Packs()), s.cfg.buffers()), nil
+	node := newDatanode(ctx, repo, NewCatalog(point.Packs()), s.cfg.buffers())
+	if s.cfg.NoReadAhead {
+		node.ahead = 0
+	}
+	return node, nil
 }
 
 // servePoint runs a server from which the cluster reads the blocks of the restore point that is being restored, and

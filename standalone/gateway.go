@@ -32,6 +32,7 @@ func (c *Cluster) gatewayConfig(keyFolders ...string) (gateway.Config, error) {
 	cfg.BootID = host.BootID
 	cfg.Transport = host.Transport
 	cfg.Backup.Transport = host.Transport
+	cfg.Backup.NoReadAhead = c.opts.NoBackupReadAhead
 	cfg.Memory = c.memory.Budget.Gateway()
 	cfg.Process = c.memory
 	cfg.StartCommand = c.opts.StartCommand

@@ -46,6 +46,8 @@ type Options struct {
 	Datanodes int
 	// OwnsProcess says that nothing else runs in this process, so that the store may set Go's memory limit.
 	OwnsProcess bool
+	// NoBackupReadAhead is for a restored store from which only some objects are read; see backup.Config.NoReadAhead.
+	NoBackupReadAhead bool
 	// Announce lists folders for the announcement to the command line, see discovery.Announce; nil: none.
 	Announce []string
 	// Prepare is called once the store is usable and before S3 clients can connect.

@@ -25,7 +25,7 @@ func (v Version) FixedDifferences(replica Version) (names []string) {
 	maps.Copy(headersOfBoth, replica.ImmutableHeaders)
 	maps.Copy(headersOfBoth, v.ImmutableHeaders)
 	for _, name := range slices.Sorted(maps.Keys(headersOfBoth)) {
-		if name == encryptionContext {
+		if name == EncryptionContext {
 			continue // cannot be compared: Mini Ozone, for one, accepts this header but does not return it
 		}
 		hasDefault := name == "Content-Type" || strings.HasPrefix(name, EncryptionHeader)

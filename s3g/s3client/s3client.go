@@ -46,6 +46,8 @@ type Client struct {
 
 	// Replicates marks changes as those of a replication, which Mini Ozone and MinIO do not replicate any further.
 	Replicates bool
+	// WritesAsNew sends ordinary uploads, to which the store gives their own dates and ETags.
+	WritesAsNew bool
 	// Guard is called before each request of this package, which is not sent after an error.
 	Guard func() error
 }

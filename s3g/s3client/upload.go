@@ -106,10 +106,13 @@ func (u *Upload) Complete(ctx context.Context, conditions http.Header) error {
 	}
 
 	version := u.version
-	// These options of MinIO's replication ask the store to keep the ETag and the date of the original.
-	opts := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{
-		SourceETag: version.ETag, SourceMTime: version.Date.UTC(), ReplicationRequest: true,
-	}}
+	var opts minio.PutObjectOptions
+	if !u.store.WritesAsNew {
+		// These options of MinIO's replication ask the store to keep the ETag and the date of the original.
+		opts.Internal = minio.AdvancedPutOptions{
+			SourceETag: version.ETag, SourceMTime: version.Date.UTC(), ReplicationRequest: true,
+		}
+	}
 	if u.store.Replicates {
 		// minio-go sends a name that begins with X-Minio- as a plain header, and not as metadata.
 		opts.UserMetadata = map[string]string{api.ReplicaHeader: "true"}

@@ -64,21 +64,24 @@ func (r Retention) At(now time.Time) Retention {
 	return r
 }
 
-// EncryptionHeader names the kind of encryption in Version.ImmutableHeaders.
-const EncryptionHeader = "X-Amz-Server-Side-Encryption"
+// The names of the encryption in Version.ImmutableHeaders: its kind, and for SSE-KMS its key and its context.
+const (
+	EncryptionHeader  = "X-Amz-Server-Side-Encryption"
+	EncryptionKey     = EncryptionHeader + "-Aws-Kms-Key-Id"
+	EncryptionContext = EncryptionHeader + "-Context"
+)
 
 const (
-	checksumPrefix    = "X-Amz-Checksum-"
-	lockMode          = "X-Amz-Object-Lock-Mode"
-	lockUntil         = "X-Amz-Object-Lock-Retain-Until-Date"
-	legalHold         = "X-Amz-Object-Lock-Legal-Hold"
-	encryptionContext = EncryptionHeader + "-Context"
+	checksumPrefix = "X-Amz-Checksum-"
+	lockMode       = "X-Amz-Object-Lock-Mode"
+	lockUntil      = "X-Amz-Object-Lock-Retain-Until-Date"
+	legalHold      = "X-Amz-Object-Lock-Legal-Hold"
 )
 
 // fixedHeaders are the fixed properties besides the user's metadata.
 var fixedHeaders = []string{
 	"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires",
-	"X-Amz-Website-Redirect-Location", EncryptionHeader, EncryptionHeader + "-Aws-Kms-Key-Id", encryptionContext,
+	"X-Amz-Website-Redirect-Location", EncryptionHeader, EncryptionKey, EncryptionContext,
 }
 
 // Encrypted reports whether the store encrypts the version with a key of its own.

@@ -70,9 +70,12 @@ func (s *Client) changeRequest(v Version, method, document string) Request {
 }
 
 // datedRequest returns a request that adds a version or a delete marker, and asks the store to keep its date and its
-// ETag.
+// ETag, unless s.WritesAsNew is set.
 func (s *Client) datedRequest(v Version, method, document string) Request {
 	r := s.changeRequest(v, method, document)
+	if s.WritesAsNew {
+		return r
+	}
 	r.Header.Set(api.ReplicationHeader, "true")
 	r.Header.Set(api.SourceDateHeader, v.Date.UTC().Format(time.RFC3339Nano))
 	if v.ETag != "" {

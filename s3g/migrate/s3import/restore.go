@@ -19,8 +19,8 @@ import (
 
 // refuseExisting returns the error with which a restore ends if the destination has the bucket.
 func (b *bucketImport) refuseExisting() error {
-	return ozerr.New(ozerr.InvalidRequest, `nothing was changed, because bucket %s exists. Use "ozone undo", or `+
-		"restore the bucket into another store and copy what you need from there", b.name)
+	return ozerr.New(ozerr.InvalidRequest, "nothing was changed, because bucket %s exists. Add --prefix to get "+
+		"back missing objects, or --into to restore the objects into another bucket", b.name)
 }
 
 // whyNotRestored explains to the operator why a restore leaves out the bucket setting with this name and document. It

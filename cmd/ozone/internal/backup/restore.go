@@ -49,7 +49,15 @@ With --bucket, the command instead copies one bucket into a running store, for w
 the key from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. That store must not have a bucket of
 this name. Lifecycle and replication rules are not restored.
 
-  ozone backup restore /mnt/usb/store1 --bucket photos --endpoint http://localhost:9000`
+  ozone backup restore /mnt/usb/store1 --bucket photos --endpoint http://localhost:9000
+
+With --prefix or --into, the bucket may exist. The command then uploads the objects that were
+current in the restore point, with their metadata, tags and encryption. It never replaces an
+object, and changes no setting of the bucket. Retention, legal holds, ACLs and objects with
+SSE-C are not restored.
+
+  ozone backup restore /mnt/usb/store1 --bucket photos --prefix 2026/cat.jpg --at "7 days ago" \
+    --endpoint http://localhost:9000`
 
 // restoring is a run of "ozone backup restore".
 type restoring struct {
@@ -60,6 +68,10 @@ type restoring struct {
 
 	bucket, endpoint string // to copy only that bucket into the running store at that URL
 
+	onlyObjects  bool   // --prefix or --into is given, so the bucket's settings and older versions stay behind
+	prefix, into string // the beginning of the keys, and the bucket that gets the objects
+	dryRun       bool
+
 	configuredKeys    []byte // the encryption keys of the settings, read only once because their file may be a pipe
 	configuredKeysErr error  // why they could not be read
 }
@@ -68,7 +80,7 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 	r := &restoring{Session: s}
 	cmd := &cobra.Command{
 		Use:   "restore <repository> [folder...]",
-		Short: "Prepare a new store from a backup",
+		Short: "Restore a store, a bucket or single objects from a backup",
 		Long:  restoreLong,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			folders, err := cli.ExpandFolders(args[1:]...)
@@ -77,6 +89,11 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 			}
 			r.folders = folders
 			r.bucket = cli.BucketName(r.bucket)
+			r.onlyObjects = cmd.Flags().Changed("prefix") || cmd.Flags().Changed("into")
+			if !cmd.Flags().Changed("into") {
+				r.into = r.bucket
+			}
+			r.into = cli.BucketName(r.into)
 			if err := r.checkOptions(); err != nil {
 				return err
 			}
@@ -109,6 +126,9 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 	f.StringVar(&r.OMID, "id", "", "for a cluster: the `id` of that OM (default: ozone.om.node.id)")
 	f.StringVar(&r.bucket, "bucket", "", "copy only the bucket with this `name` into a running store")
 	f.StringVarP(&r.endpoint, "endpoint", "e", "", "for --bucket: the `URL` of that store's S3 gateway")
+	f.StringVar(&r.prefix, "prefix", "", "for --bucket: restore only the objects whose keys begin with this `text`")
+	f.StringVar(&r.into, "into", "", "for --bucket: put the objects into this `bucket`, which is created if necessary")
+	f.BoolVar(&r.dryRun, "dry-run", false, "for --prefix and --into: only list the objects that would come back")
 	return cmd
 }
 
@@ -123,6 +143,12 @@ func (r *restoring) checkOptions() error {
 		return cli.Usagef("use either --point or --at")
 	case hasBucket != hasEndpoint:
 		return cli.Usagef("--bucket and --endpoint need each other")
+	case r.onlyObjects && !hasBucket:
+		return cli.Usagef("--prefix and --into need --bucket and --endpoint")
+	case r.onlyObjects && r.into == "":
+		return cli.Usagef("--into needs the name of a bucket")
+	case r.dryRun && !r.onlyObjects:
+		return cli.Usagef("--dry-run needs --prefix or --into")
 	case hasBucket && makesNewStore:
 		return cli.Usagef("--bucket copies into a running store, so it takes no folders")
 	case !hasBucket && forCluster == forMachine: // both or neither

@@ -30,7 +30,7 @@ import (
 // bucketThreads is how many objects of a bucket are copied at a time.
 const bucketThreads = 16
 
-// restoreBucket copies the bucket r.bucket from a restore point into the user's running store.
+// restoreBucket copies the bucket r.bucket, or objects of it, from a restore point into the user's running store.
 //
 // A backup can only be restored as a whole. So this starts a temporary store, which serves its objects straight from
 // the backup at address, and copies the bucket from there through S3.
@@ -50,7 +50,9 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, repo *bac
 	if err != nil {
 		return err
 	}
-	temporary, err := standalone.Start(ctx, standalone.Options{DataDir: dir, Conf: settings})
+	temporary, err := standalone.Start(ctx, standalone.Options{
+		DataDir: dir, Conf: settings, NoBackupReadAhead: r.onlyObjects,
+	})
 	if err != nil {
 		return err
 	}
@@ -95,6 +97,9 @@ func (r *restoring) copyBucket(ctx context.Context, source *client.Client, sourc
 	policy, err := detachPolicy(ctx, source, bucket)
 	if err != nil {
 		return err
+	}
+	if r.onlyObjects {
+		return r.copyObjects(ctx, source, sourceS3, bucket, point.Point)
 	}
 	copied, err := r.importBucket(ctx, sourceS3, policy)
 	if err != nil {

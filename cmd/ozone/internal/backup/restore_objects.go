@@ -1,0 +1,65 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
+)
+
+// copyObjects uploads the objects of bucket that begin with r.prefix to the bucket r.into of the user's running store,
+// and prints the outcome. source and sourceS3 both lead to the temporary store that serves the restore point.
+func (r *restoring) copyObjects(ctx context.Context, source *client.Client, sourceS3 s3import.Endpoint,
+	bucket client.Bucket, point backup.Point) error {
+	destination, err := r.destination()
+	if err != nil {
+		return err
+	}
+	if bucket.ObjectLock != nil {
+		fmt.Fprintln(r.Err, "Note: the old retention and legal holds of the objects are not restored.")
+	}
+
+	var progress s3import.Progress
+	start := time.Now()
+	status := r.ShowStatus(func() string { return progress.Status(time.Since(start)) })
+	options := s3import.Options{
+		From: sourceS3, To: destination, Threads: bucketThreads, DryRun: r.dryRun,
+		Report: func(d s3import.Difference) { status.Println(d.String()) },
+	}
+	selection := s3import.Selection{Metadata: source, Bucket: r.bucket, Prefix: r.prefix, Into: r.into}
+	err = s3import.RestoreObjects(ctx, options, selection, &progress)
+	status.Close()
+
+	if errors.Is(err, s3import.ErrNoObjects) {
+		return ozerr.New(ozerr.KeyNotFound, "the restore point of %s has no object in bucket %s that begins with %q. "+
+			"Check the prefix, or choose a time with --at at which the objects existed",
+			timeOf(point), r.bucket, r.prefix)
+	}
+	if progress.Copied.Load()+progress.Present.Load() == 0 { // the error says everything
+		return err
+	}
+	return errors.Join(err, r.summarizeObjects(&progress, point))
+}
+
+// summarizeObjects prints how many objects have come back, or would in a dry run.
+func (r *restoring) summarizeObjects(progress *s3import.Progress, point backup.Point) error {
+	verb := "Restored"
+	if r.dryRun {
+		verb = "Would restore"
+	}
+	summary := fmt.Sprintf("%s %s (%s) of %s into bucket %s.", verb,
+		english.Plural(int(progress.Copied.Load()), "object", ""),
+		humanize.IBytes(uint64(progress.CopiedBytes.Load())), timeOf(point), r.into)
+	if present := int(progress.Present.Load()); present > 0 {
+		summary += fmt.Sprintf(" %s there already.", english.Plural(present, "object was", "objects were"))
+	}
+	return r.Printf("%s\n", summary)
+}

@@ -1,0 +1,140 @@
+package s3import
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+)
+
+// compareWithExisting reports whether the destination has an object with the key of original. The error is a conflict
+// if that object is not like the original, or if an upload would replace a hidden version.
+func (r *objectRestore) compareWithExisting(ctx context.Context, original version) (exists bool, _ error) {
+	if !r.existsAtDestination { // in a dry run
+		return false, nil
+	}
+	existing := version{Bucket: r.Into, Key: original.Key}
+	header, err := r.lookUp(ctx, existing)
+	if s3client.Status(err) == http.StatusNotFound {
+		if r.mayBeSuspended && header.Get("X-Amz-Delete-Marker") == "true" {
+			return false, r.checkNoNullVersion(ctx, existing)
+		}
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+
+	names, err := r.differences(ctx, original, existing.DescribedBy(header))
+	if err != nil {
+		return true, err
+	}
+	if len(names) > 0 {
+		return true, conflict(strings.Join(names, ", "))
+	}
+	r.progress.Present.Add(1)
+	r.progress.PresentBytes.Add(original.Size)
+	return true, nil
+}
+
+// lookUp returns the headers of a version at the destination, also together with an error. The error is a conflict if
+// the version has SSE-C.
+func (r *objectRestore) lookUp(ctx context.Context, v version) (header http.Header, err error) {
+	err = r.patience.retry(ctx, func() error {
+		header, err = r.to.Send(ctx, v.Request(http.MethodHead, ""))
+		// The response to HEAD does not say why a request is refused.
+		if status := s3client.Status(err); status == http.StatusBadRequest || status == http.StatusForbidden {
+			header, err = r.to.Send(ctx, v.Request(http.MethodGet, ""))
+		}
+		return err
+	})
+	if minio.ToErrorResponse(err).Code == "InvalidRequest" {
+		return header, conflict("it is now encrypted with SSE-C")
+	}
+	return header, err
+}
+
+// checkNoNullVersion returns a conflict if a deleted object still has a version with the id "null". While versioning is
+// suspended, an upload replaces that version, although the key counts as free.
+func (r *objectRestore) checkNoNullVersion(ctx context.Context, deleted version) error {
+	deleted.ID = "null"
+	_, err := r.lookUp(ctx, deleted)
+	switch status := s3client.Status(err); {
+	case err == nil:
+		return conflict(`versioning is suspended, so an upload would replace the older version "null"`)
+	case status == http.StatusNotFound, status == http.StatusMethodNotAllowed: // the latter is a delete marker
+		return nil
+	}
+	return err
+}
+
+// differences returns the names of the properties in which an existing object is not like the original.
+func (r *objectRestore) differences(ctx context.Context, original, existing version) (names []string, _ error) {
+	sameContent, err := r.sameContent(ctx, original, existing)
+	if err != nil {
+		return nil, err
+	}
+	if !sameContent {
+		return []string{"content"}, nil
+	}
+
+	// The checksum depends on how the same content was uploaded, and a rotation changes the name of the KMS key.
+	original.Checksum = s3client.Checksum{}
+	names = slices.DeleteFunc(original.FixedDifferences(existing), func(name string) bool {
+		return strings.EqualFold(name, s3client.EncryptionKey)
+	})
+	if existing.Tagged {
+		err := r.patience.retry(ctx, func() (err error) {
+			existing.Tags, err = r.to.ReadTags(ctx, existing)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if !maps.Equal(original.Tags, existing.Tags) {
+		names = append(names, "tags")
+	}
+	return names, nil
+}
+
+// sameContent reports whether an existing object has the bytes of the original. The ETag also depends on the parts of
+// an upload, so two objects with the same size and different ETags are read.
+func (r *objectRestore) sameContent(ctx context.Context, original, existing version) (same bool, _ error) {
+	if original.Size != existing.Size {
+		return false, nil
+	}
+	if original.ETag != "" && original.ETag == existing.ETag {
+		return true, nil
+	}
+	err := r.transfer(ctx, func() error {
+		wanted, err := r.from.digest(ctx, original)
+		if err != nil {
+			return sourceError(err)
+		}
+		found, err := r.to.digest(ctx, existing)
+		same = bytes.Equal(wanted, found)
+		return err
+	})
+	return same, err
+}
+
+// digest reads an object, and returns the SHA-256 of its content.
+func (s *store) digest(ctx context.Context, v version) ([]byte, error) {
+	resp, err := s.Do(ctx, v.Request(http.MethodGet, ""))
+	if err != nil {
+		return nil, err
+	}
+	sum := sha256.New()
+	_, err = io.Copy(sum, resp.Body)
+	return sum.Sum(nil), errors.Join(err, resp.Body.Close())
+}

@@ -1,0 +1,273 @@
+// Single objects come back as ordinary uploads, so they can go into a bucket that is in use, and its rules apply to
+// them. Each upload has the condition that its key is free. No state is kept between runs: an object that exists is
+// compared with the original.
+
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+
+	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+)
+
+// Selection names the objects that RestoreObjects brings back.
+type Selection struct {
+	// Metadata is a client of the store behind Options.From. It knows what S3 does not tell: the sizes of parts, and
+	// the context of SSE-KMS.
+	Metadata       *client.Client
+	Bucket, Prefix string // at the source
+	Into           string // the bucket at the destination
+}
+
+// ErrNoObjects means that the source has no object with the prefix.
+var ErrNoObjects = errors.New("no object has the prefix")
+
+// The kinds of lines that RestoreObjects reports.
+const (
+	wouldRestore = "would restore"
+	differs      = "differs"
+	notRestored  = "not restored"
+)
+
+// conflict says how an object at the destination differs from the original.
+type conflict string
+
+func (c conflict) Error() string { return string(c) }
+
+// objectRestore is a run of RestoreObjects. The name of its bucketImport is that of the destination's bucket.
+type objectRestore struct {
+	*bucketImport
+	Selection
+	owner          bucketOwner
+	mayBeSuspended bool // the versioning of the destination's bucket
+
+	conflicts, failures atomic.Int64 // objects
+	denied              atomic.Bool  // the destination has refused the key for an object
+}
+
+// RestoreObjects uploads the current objects of a selection that the destination lacks, with their metadata, tags and
+// kind of encryption. It creates the bucket if necessary, but changes no setting and replaces no object. It uses the
+// fields From, To, Threads, DryRun, Patience and Report of options. A dry run counts in progress what it would copy.
+//
+// The error is ErrNoObjects if the selection is empty. It has the code Incomplete if objects differ or could not be
+// restored, each of which has been reported.
+func RestoreObjects(ctx context.Context, options Options, selection Selection, progress *Progress) error {
+	im, err := newImporter(options, progress)
+	if err != nil {
+		return err
+	}
+	defer im.to.Close()
+	im.to.WritesAsNew = true
+	if im.from, err = newStore(options.From, minio.BucketLookupPath, im.Threads); err != nil {
+		return err
+	}
+	defer im.from.Close()
+
+	r := &objectRestore{bucketImport: &bucketImport{importer: im, name: selection.Into}, Selection: selection}
+	err = r.run(ctx)
+	if err != nil && ctx.Err() != nil {
+		return ozerr.New(ozerr.Canceled, "the restore was interrupted. Run the same command again to continue")
+	}
+	return err
+}
+
+func (r *objectRestore) run(ctx context.Context) error {
+	err := r.eachOriginal(ctx, func(o client.ObjectInfo) {
+		r.progress.Total.Add(1)
+		r.progress.TotalBytes.Add(o.Size)
+	})
+	if err != nil {
+		return err
+	}
+	if r.progress.Total.Load() == 0 {
+		return ErrNoObjects
+	}
+	r.progress.Counted.Store(true)
+
+	if err := r.checkReachable(ctx); err != nil {
+		return err
+	}
+	if err := r.prepareBucket(ctx); err != nil {
+		return err
+	}
+
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(r.Threads)
+	err = r.eachOriginal(ctx, func(o client.ObjectInfo) {
+		workers.Go(func() error { return r.reportOutcome(ctx, o.Key, r.restoreObject(ctx, o.Key)) })
+	})
+	return cmp.Or(workers.Wait(), err, r.verdict())
+}
+
+// eachOriginal calls visit for each object of the selection, until ctx ends.
+func (r *objectRestore) eachOriginal(ctx context.Context, visit func(client.ObjectInfo)) error {
+	options := client.ListOptions{Prefix: r.Prefix, Limit: 1000}
+	for {
+		page, err := r.Metadata.ListObjects(ctx, client.S3Bucket(r.Bucket), options)
+		if err != nil {
+			return err
+		}
+		for _, o := range page.Objects {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			visit(o)
+		}
+		if !page.Truncated {
+			return nil
+		}
+		options.After = page.Next
+	}
+}
+
+// prepareBucket creates the destination's bucket if it is missing, and finds out what uploads to it must consider.
+func (r *objectRestore) prepareBucket(ctx context.Context) (err error) {
+	// Creating one's own bucket again would reset its ACL, so ask first.
+	if r.existsAtDestination, err = r.to.Core.BucketExists(ctx, r.Into); err != nil {
+		return r.bucketError(ctx, err, "use the key of its owner, or of the administrator")
+	}
+	if r.existsAtDestination {
+		r.owner = r.findOwner(ctx)
+		versioning, err := r.to.setting(ctx, r.Into, "versioning") // not every key may read this
+		r.mayBeSuspended = err != nil || versioningStatus(versioning) == minio.Suspended
+		return nil
+	}
+	if r.DryRun {
+		return nil
+	}
+	if err := r.to.Core.MakeBucket(ctx, r.Into, minio.MakeBucketOptions{}); err != nil {
+		return r.bucketError(ctx, err, "use a key that may create buckets")
+	}
+	r.existsAtDestination = true
+	r.owner = r.findOwner(ctx)
+	return nil
+}
+
+// bucketError returns the error for a failed request about the destination's bucket. advice is for a denial.
+func (r *objectRestore) bucketError(ctx context.Context, err error, advice string) error {
+	if s3client.Status(err) == http.StatusForbidden {
+		return ozerr.New(ozerr.PermissionDenied, "nothing was restored, because the key in AWS_ACCESS_KEY_ID has no "+
+			"access to bucket %s: %s", r.Into, advice)
+	}
+	return cmp.Or[error](r.fatalError(ctx, err),
+		ozerr.New(ozerr.InvalidRequest, "bucket %s: %s", printable(r.Into), s3client.Describe(err)))
+}
+
+// restoreObject uploads the object with this key, unless the destination has one. The error is a conflict if that
+// object is not like the original.
+func (r *objectRestore) restoreObject(ctx context.Context, key string) error {
+	stored, err := r.Metadata.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(r.Bucket), Key: key}, "")
+	if err != nil {
+		return err
+	}
+	if stored.Encryption != nil && stored.Encryption.Kind == sse.KindCustomer {
+		return s3client.Refusal("it is encrypted with SSE-C, whose key only its writer has")
+	}
+	original, err := r.describeOriginal(ctx, &stored)
+	if err != nil {
+		return err
+	}
+
+	// If a client writes the key during the upload, the next round compares that object.
+	const rounds = 3
+	for range rounds {
+		if exists, err := r.compareWithExisting(ctx, original); exists || err != nil {
+			return err
+		}
+		if r.DryRun {
+			r.report(Difference{Kind: wouldRestore, Subject: printable(key), Reason: bytesText(original.Size)})
+			r.progress.CopiedBytes.Add(original.Size)
+			r.progress.Copied.Add(1)
+			return nil
+		}
+		err := r.upload(ctx, original, stored.Parts)
+		if err == nil {
+			r.progress.Copied.Add(1)
+			return nil
+		}
+		if status := s3client.Status(err); status != http.StatusPreconditionFailed && status != http.StatusConflict {
+			return err
+		}
+	}
+	return conflict("a client keeps writing and deleting it")
+}
+
+// describeOriginal returns an object of the source with the properties that a restore keeps.
+func (r *objectRestore) describeOriginal(ctx context.Context, stored *client.Object) (original version, err error) {
+	err = r.patience.retry(ctx, func() error {
+		original, err = r.from.Head(ctx, version{Bucket: r.Bucket, Key: stored.Key})
+		return err
+	})
+	if err != nil {
+		return version{}, sourceError(err)
+	}
+	original.Tags = stored.Meta.Tags
+	original.StorageClass = stored.Meta.StorageClass
+	if stored.Encryption != nil && stored.Encryption.Context != "" {
+		original.ImmutableHeaders.Set(s3client.EncryptionContext, stored.Encryption.Context)
+	}
+	// A lock that was once right may be unwanted now, and could not be removed again.
+	original.Retention = s3client.Retention{}
+	original.LegalHold = ""
+	return original, nil
+}
+
+// sourceError describes a failed read of the source. The result has no HTTP status, so that it cannot pass for an
+// answer of the destination.
+func sourceError(err error) error {
+	return fmt.Errorf("the backup cannot serve it: %s", s3client.Describe(err))
+}
+
+// reportOutcome reports an object for which restoreObject has returned an error. It returns an error only if the other
+// objects would fail too.
+func (r *objectRestore) reportOutcome(ctx context.Context, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if how, isConflict := errors.AsType[conflict](err); isConflict {
+		r.conflicts.Add(1)
+		r.report(Difference{Kind: differs, Subject: printable(key), Reason: string(how)})
+		return nil
+	}
+	if fatal := r.fatalError(ctx, err); fatal != nil {
+		return fatal
+	}
+	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
+		r.denied.Store(true)
+	}
+	r.failures.Add(1)
+	r.report(Difference{Kind: notRestored, Subject: printable(key), Reason: s3client.Describe(err)})
+	return nil
+}
+
+// verdict returns an error with advice if the destination lacks any object of the selection.
+func (r *objectRestore) verdict() error {
+	var sentences []string
+	if n := r.failures.Load(); n > 0 {
+		sentences = append(sentences, fmt.Sprintf("%s cannot be restored, as listed above", objectsText(n)))
+	}
+	if r.denied.Load() {
+		sentences = append(sentences, fmt.Sprintf("Where access is denied, check the policy of bucket %s, and use the "+
+			"key of %s", r.Into, cmp.Or(r.owner.name, "its owner")))
+	}
+	if n := r.conflicts.Load(); n > 0 {
+		sentences = append(sentences, fmt.Sprintf("%s in bucket %s would be replaced, which a restore never does. "+
+			"To get the old content, name another bucket with --into", objectsText(n), r.Into))
+	}
+	if sentences == nil {
+		return nil
+	}
+	return ozerr.New(Incomplete, "%s", strings.Join(sentences, ". "))
+}

@@ -1,0 +1,83 @@
+package s3import
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+)
+
+// minPartSize is S3's minimum size of all parts except the last, in bytes.
+const minPartSize = 5 << 20
+
+// upload copies an original to the destination, on the condition that its key is free there. An object keeps its parts
+// if possible, and thus its ETag.
+func (r *objectRestore) upload(ctx context.Context, original version, partList client.PartList) error {
+	restored := original
+	restored.Bucket = r.Into
+	if !r.owner.ownsUploads {
+		restored.ImmutableHeaders = original.ImmutableHeaders.Clone()
+		restored.ImmutableHeaders.Set("X-Amz-Acl", "bucket-owner-full-control")
+	}
+	ifFree := http.Header{"If-None-Match": {"*"}}
+
+	parts, err := partList.All(ctx)
+	if err != nil {
+		return err
+	}
+	// An object that has grown by appends can have parts that are too small for an upload.
+	isSmall := func(p client.Part) bool { return p.Size < minPartSize }
+	if len(parts) == 0 || slices.ContainsFunc(parts[:len(parts)-1], isSmall) {
+		const wholeObject = 0
+		return r.stream(ctx, original, wholeObject, func(body s3client.Body) error {
+			return r.to.Put(ctx, restored, body, ifFree)
+		})
+	}
+
+	var upload *s3client.Upload
+	err = r.patience.retry(ctx, func() (err error) {
+		upload, err = r.to.Begin(ctx, restored)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	sendPart := func(ctx context.Context, index int, put func(s3client.Body) error) error {
+		return r.stream(ctx, original, parts[index].Number, put)
+	}
+	err = upload.PutParts(ctx, len(parts), r.Threads, sendPart)
+	if err == nil {
+		err = upload.Complete(ctx, ifFree)
+	}
+	if err != nil {
+		upload.Abort(context.WithoutCancel(ctx)) // free the parts even if the restore was interrupted
+	}
+	return err
+}
+
+// stream passes the part of an original that has this number to put, or all bytes for the number 0.
+func (r *objectRestore) stream(ctx context.Context, original version, partNumber int,
+	put func(s3client.Body) error) error {
+	return r.transfer(ctx, func() error {
+		get := original.Request(http.MethodGet, "")
+		get.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
+		if partNumber != 0 {
+			get.Query.Set("partNumber", strconv.Itoa(partNumber))
+		}
+		resp, err := r.from.Do(ctx, get)
+		if err != nil {
+			return sourceError(err)
+		}
+		defer func() { _ = resp.Body.Close() }()
+
+		body := s3client.Body{Reader: resp.Body, Size: resp.ContentLength}
+		// An upload accepts only parts with its own kind of checksum.
+		if sum := original.DescribedBy(resp.Header).Checksum; sum.Algorithm == original.Checksum.Algorithm {
+			body.Checksum = sum
+		}
+		return r.putWithProgress(body, put)
+	})
+}
