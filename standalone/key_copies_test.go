@@ -183,3 +183,25 @@ func TestMasterKeyIsOverwrittenOnAllDisks(t *testing.T) {
 		t.Error("disk 2 still has the key that was moved away")
 	}
 }
+
+// A key that an operator may have changed is not replaced by its spare, but the refusal must not hide the spare.
+func TestRefusalNamesTheSpareKey(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	options := Options{DataDir: dir, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})}
+	file := filepath.Join(dir, "om", "secret.key")
+	spare := filepath.Join(dir, "secret.key.copy")
+	if err := errors.Join(start(t, options).Close(), os.WriteFile(file, []byte("abc"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Start(t.Context(), options); err == nil || !strings.Contains(err.Error(), "the spare "+spare) {
+		t.Errorf("with a good spare: got %v, want an error that names %s", err, spare)
+	}
+
+	if err := os.WriteFile(spare, []byte("def"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Start(t.Context(), options); err == nil || strings.Contains(err.Error(), "spare") {
+		t.Errorf("with a damaged spare: got %v, want an error that names no spare", err)
+	}
+}

@@ -52,11 +52,10 @@ func (c *Cluster) checkSSEKey(hasFile func(name string) bool) error {
 		markerFiles = append(markerFiles, filepath.Join(dir, disks.SSEKeyNeeded))
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s is missing, and encrypted objects cannot be read without it. "+
-		"Put it back (from %s, if the folder has that file), "+
-		"or give the key as before (ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
+		"Put it back, or give the key as before (ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
 		"If it is lost for good or nothing is encrypted, delete %s to get a new key, "+
 		"with which the objects that are encrypted now stay unreadable",
-		filepath.Join(c.Folders()[0], disks.SSEKey), disks.KeyCopy(disks.SSEKey), strings.Join(markerFiles, " "))
+		filepath.Join(c.Folders()[0], disks.SSEKey), strings.Join(markerFiles, " "))
 }
 
 // checkConfiguredSSEKeys checks that master keys from the settings include every key in the store's own key file.

@@ -88,7 +88,8 @@ func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
 	if h.Secure {
 		fmt.Fprintf(s.Out,
 			"If the keys were in the metadata directory, "+
-				"put secret.key and admin.key into %s before you start the metadata server.\n",
+				"put secret.key and admin.key into %s before you start the metadata server.\n"+
+				"A store on one folder needs no such step, because it has a spare of secret.key.\n",
 			to)
 	}
 	fmt.Fprintln(s.Out, nextSteps+"\n  3. \"ozone admin container report\" lists what is missing.")
