@@ -383,6 +383,7 @@ func TestInterruptedRestoreIsRepeated(t *testing.T) {
 }
 
 func TestRestoreOfObjectsRefuses(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	d := newBadDay(t)
 	d.put("/photos", "")
@@ -429,6 +430,7 @@ func statement(effect, principal, action string) string {
 }
 
 func TestOwnerReadsRestoredObjects(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	d := secureBadDay(t)
 	d.put("/photos", "")
@@ -459,6 +461,7 @@ func TestOwnerReadsRestoredObjects(t *testing.T) {
 }
 
 func TestRestoreOfObjectsCopiesNoSetting(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	d := secureBadDay(t)
 	settingsOf := func(bucket string) map[string]string {
