@@ -2,6 +2,7 @@ package s3import
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -107,34 +108,39 @@ func (r *objectRestore) differences(ctx context.Context, original, existing vers
 	return names, nil
 }
 
-// sameContent reports whether an existing object has the bytes of the original. The ETag also depends on the parts of
-// an upload, so two objects with the same size and different ETags are read.
-func (r *objectRestore) sameContent(ctx context.Context, original, existing version) (same bool, _ error) {
+// sameContent reports whether an existing object has the bytes of the original. It reads that object even if the ETags
+// are equal, because the store may have lost the bytes. The error is then a conflict.
+func (r *objectRestore) sameContent(ctx context.Context, original, existing version) (bool, error) {
 	if original.Size != existing.Size {
 		return false, nil
+	}
+	found, err := r.digest(ctx, r.to, existing)
+	if err != nil {
+		return false, cmp.Or[error](r.fatalError(ctx, err), conflict("it cannot be read: "+s3client.Describe(err)))
 	}
 	if original.ETag != "" && original.ETag == existing.ETag {
 		return true, nil
 	}
-	err := r.transfer(ctx, func() error {
-		wanted, err := r.from.digest(ctx, original)
-		if err != nil {
-			return sourceError(err)
-		}
-		found, err := r.to.digest(ctx, existing)
-		same = bytes.Equal(wanted, found)
-		return err
-	})
-	return same, err
+
+	// The ETag also depends on the parts and the encryption, so the content may still be the same.
+	wanted, err := r.digest(ctx, r.from, original)
+	if err != nil {
+		return false, sourceError(err)
+	}
+	return bytes.Equal(wanted, found), nil
 }
 
-// digest reads an object, and returns the SHA-256 of its content.
-func (s *store) digest(ctx context.Context, v version) ([]byte, error) {
-	resp, err := s.Do(ctx, v.Request(http.MethodGet, ""))
-	if err != nil {
-		return nil, err
-	}
+// digest reads an object from a store, and returns the SHA-256 of its content.
+func (r *objectRestore) digest(ctx context.Context, s *store, v version) ([]byte, error) {
 	sum := sha256.New()
-	_, err = io.Copy(sum, resp.Body)
-	return sum.Sum(nil), errors.Join(err, resp.Body.Close())
+	err := r.transfer(ctx, func() error {
+		resp, err := s.Do(ctx, v.Request(http.MethodGet, ""))
+		if err != nil {
+			return err
+		}
+		sum.Reset()
+		_, err = io.Copy(sum, resp.Body)
+		return errors.Join(err, resp.Body.Close())
+	})
+	return sum.Sum(nil), err
 }

@@ -170,7 +170,7 @@ func (r *objectRestore) bucketError(ctx context.Context, err error, advice strin
 func (r *objectRestore) restoreObject(ctx context.Context, key string) error {
 	stored, err := r.Metadata.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(r.Bucket), Key: key}, "")
 	if err != nil {
-		return err
+		return sourceError(err)
 	}
 	if stored.Encryption != nil && stored.Encryption.Kind == sse.KindCustomer {
 		return s3client.Refusal("it is encrypted with SSE-C, whose key only its writer has")
@@ -233,8 +233,8 @@ func sourceError(err error) error {
 // reportOutcome reports an object for which restoreObject has returned an error. It returns an error only if the other
 // objects would fail too.
 func (r *objectRestore) reportOutcome(ctx context.Context, key string, err error) error {
-	if err == nil {
-		return nil
+	if err == nil || isAlreadyFatal(err) {
+		return err
 	}
 	if how, isConflict := errors.AsType[conflict](err); isConflict {
 		r.conflicts.Add(1)

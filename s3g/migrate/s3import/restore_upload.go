@@ -26,7 +26,7 @@ func (r *objectRestore) upload(ctx context.Context, original version, partList c
 
 	parts, err := partList.All(ctx)
 	if err != nil {
-		return err
+		return sourceError(err)
 	}
 	// An object that has grown by appends can have parts that are too small for an upload.
 	isSmall := func(p client.Part) bool { return p.Size < minPartSize }

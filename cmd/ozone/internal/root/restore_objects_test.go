@@ -6,7 +6,9 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -300,6 +302,41 @@ func TestRestoreReplacesNoObject(t *testing.T) {
 
 	d.restore("--prefix", "content", "--into", "rescued").wantCode(t, 0) // the way out
 	d.wantContent("/rescued/content", "old")
+}
+
+// The metadata of an object still looks right after its bytes are lost.
+func TestRestoreNoticesAnUnreadableObject(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	d := newBadDay(t)
+	d.put("/photos", "")
+	const content = "the only copy of these bytes"
+	d.put("/photos/cat", content)
+	d.backUp()
+	damaged := 0
+	err := filepath.WalkDir(filepath.Join(d.dir, "datanode-1"), func(path string, _ fs.DirEntry, err error) error {
+		stored, _ := os.ReadFile(path) // folders have no content
+		at := bytes.Index(stored, []byte(content))
+		if err != nil || at < 0 {
+			return err
+		}
+		damaged++
+		file, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		_, err = file.WriteAt([]byte("rot"), int64(at))
+		return errors.Join(err, file.Close())
+	})
+	if err != nil || damaged == 0 {
+		t.Fatalf("damaged %d files: %v", damaged, err)
+	}
+
+	r := d.restore("--prefix", "cat")
+	r.wantFailure(t, "IMPORT_INCOMPLETE 1 object in bucket photos would be replaced")
+	wantContains(t, r.out, "differs cat: it cannot be read: ")
+	d.restore("--prefix", "cat", "--into", "rescued").wantCode(t, 0)
+	d.wantContent("/rescued/cat", content)
 }
 
 // customerKey returns the headers of SSE-C.
