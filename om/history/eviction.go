@@ -58,13 +58,10 @@ func (s *Service) evict(ctx context.Context, round roundState) (more bool, err e
 			if err != nil {
 				return false, err
 			}
-			switch p.limit {
-			case datanodes:
-				done += dropped.GetFreedBytes()
-			case metadataDisk:
+			if p.limit == metadataDisk {
 				done += dropped.GetObjects()
-			case budget:
-				done += dropped.GetBytes()
+			} else {
+				done += dropped.GetFreedBytes()
 			}
 			// Further pages of this scan go before more valuable versions.
 			if done >= step.goal || len(dropped.GetNext()) > 0 {

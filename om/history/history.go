@@ -81,6 +81,7 @@ type Service struct {
 
 	measuring       measurement
 	lastMeasurement atomic.Pointer[map[uint64]measured] // the result of the last complete measurement, see OwnBytes
+	charges         charges                             // of the last complete measurement
 
 	detectors   map[uint64]*detector     // by bucket
 	massChanges atomic.Pointer[[]string] // see MassChanges
@@ -153,6 +154,7 @@ type bucket struct {
 	quota                   uint64 // in bytes, see state.SpaceQuota; 0 if the history is negligible
 	evictableBytes          uint64 // what eviction could free
 	evictedBytes            uint64 // what eviction has freed
+	chargedBytes            uint64 // what counts against the budgets
 	isYoungExpiringFork     bool   // it is a fork with an expiry, and younger than a day
 }
 
@@ -237,7 +239,7 @@ func (s *Service) beginRound(ctx context.Context) (round roundState, err error) 
 	// A quota takes several lookups, and makes no difference to a negligible history, which most buckets have.
 	err = s.node.View(func(tx *table.Txn) error {
 		for i, bkt := range round.buckets {
-			if bkt.Bytes > round.space.bucketBudget(0) {
+			if bkt.chargedBytes > round.space.bucketBudget(0) {
 				round.buckets[i].quota = state.SpaceQuota(tx, state.BucketOf(tx, bkt.BucketHistory))
 			}
 		}
@@ -360,6 +362,7 @@ func (s *Service) readRoundState(tx *table.Txn) roundState {
 			}
 			s.readBucketSettings(tx, &bkt, latestDayAgoNs) // also notes whether the bucket is a fork made since then
 			bkt.evictableBytes = s.evictableBytes(bkt)
+			bkt.chargedBytes = s.chargedBytes(bkt)
 			if progress := s.evictions[bkt.id]; progress != nil {
 				bkt.evictedBytes = progress.freedBytes
 			}

@@ -138,8 +138,14 @@ func (r *rig) age() {
 	r.reading.Latest = next.Add(state.Guarded)
 }
 
-// wantPast works, and checks how many past versions the two buckets have then.
+// wantPast measures and works, and checks how many past versions the two buckets have then.
 func (r *rig) wantPast(when string, want ...uint64) {
+	r.t.Helper()
+	r.measure()
+	r.wantPastWithoutMeasuring(when, want...)
+}
+
+func (r *rig) wantPastWithoutMeasuring(when string, want ...uint64) {
 	r.t.Helper()
 	r.work()
 	var got []uint64
@@ -654,6 +660,7 @@ func TestEvictionsAreSummedUpInTheLog(t *testing.T) {
 	r.space.Free = 400
 	for range 3 {
 		r.churn("one", 3)
+		r.measure()
 		r.work()
 		r.LogEvictions(false)
 	}

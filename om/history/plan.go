@@ -51,7 +51,7 @@ type limit string
 const (
 	datanodes    limit = "the datanodes"     // bytes that become free, so blocks that other objects use do not count
 	metadataDisk limit = "the metadata disk" // versions, because each takes a row whatever its size
-	budget       limit = "its budget"        // bytes, shared or not
+	budget       limit = "its budget"        // bytes that become free, too
 )
 
 // plan is the decision of one round. The executor, the usable space and the advice of the status all read it.
@@ -70,8 +70,8 @@ type step struct {
 	goal   uint64
 }
 
-// makePlan plans the eviction for the first limit that the histories exceed. unprotectedBytes is expensive, so it is
-// asked only about buckets that may have to yield.
+// makePlan plans the eviction for the first limit that the histories exceed. unprotectedBytes only orders the
+// buckets when space is short, which cannot wait for a measurement. It is expensive, so it is asked only then.
 func makePlan(space Space, buckets []bucket, unprotectedBytes func(*bucket) uint64) plan {
 	var p plan
 	var historyBytes, pastVersions uint64
@@ -126,20 +126,19 @@ func makePlan(space Space, buckets []bucket, unprotectedBytes func(*bucket) uint
 
 	p.limit = budget
 	var candidates []*bucket
-	var totalUnprotected uint64
+	var totalCharged uint64
 	for i, bkt := range buckets {
-		mayExceed := historyBytes > space.StoreBudget() || bkt.Bytes > space.bucketBudget(bkt.quota)
-		if bkt.Bytes > 0 && mayExceed {
+		if bkt.chargedBytes > 0 {
 			candidates = append(candidates, &buckets[i])
-			totalUnprotected += unprotectedBytes(&buckets[i])
+			totalCharged += bkt.chargedBytes
 		}
 	}
-	for _, bkt := range largestFirst(candidates, unprotectedBytes) {
-		overBucketBudget := subOrZero(unprotectedBytes(bkt), space.bucketBudget(bkt.quota))
-		overStoreBudget := subOrZero(totalUnprotected, space.StoreBudget())
+	for _, bkt := range largestFirst(candidates, func(b *bucket) uint64 { return b.chargedBytes }) {
+		overBucketBudget := subOrZero(bkt.chargedBytes, space.bucketBudget(bkt.quota))
+		overStoreBudget := subOrZero(totalCharged, space.StoreBudget())
 		p.steps = append(p.steps, step{bkt, unprotected, max(overBucketBudget, overStoreBudget)})
 		// The next step is reached only if this bucket has nothing more to give.
-		totalUnprotected = subOrZero(totalUnprotected, unprotectedBytes(bkt))
+		totalCharged -= bkt.chargedBytes
 	}
 	return p
 }

@@ -55,8 +55,10 @@ func TestMakePlan(t *testing.T) {
 			change: func(_ *Space, _, small *bucket) { small.Objects = 1029 },
 			steps:  "small unprotected 30, small replaced 30, small originals 30", held: "small"},
 		{name: "beyond the budget of the store", free: 500,
-			change: func(_ *Space, large, _ *bucket) { large.Bytes = 300 },
+			change: func(_ *Space, large, _ *bucket) { large.chargedBytes = 300 },
 			steps:  "large unprotected 60"},
+		{name: "shared bytes are in no budget", free: 500,
+			change: func(_ *Space, large, _ *bucket) { large.Bytes = 3000 }},
 		{name: "beyond the quota of a bucket", free: 500,
 			change: func(_ *Space, large, _ *bucket) { large.quota = 150 },
 			steps:  "large unprotected 50"},
@@ -67,7 +69,9 @@ func TestMakePlan(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			withHistory := func(path string, bytes uint64) bucket {
 				history := &ompb.BucketHistory{Bytes: bytes, Objects: 1}
-				return bucket{BucketHistory: history, path: path, quota: math.MaxUint64, oldestRemovalIndex: 1}
+				return bucket{
+					BucketHistory: history, path: path, quota: math.MaxUint64, oldestRemovalIndex: 1, chargedBytes: bytes,
+				}
 			}
 			buckets := []bucket{withHistory("small", 10), withHistory("large", 200)}
 			space := Space{History: whole, Free: c.free, Metadata: 1000 << 10}

@@ -1,13 +1,12 @@
 // A history's row has the sum of the sizes of its past versions. Renames, copies, forks and versioning make these
 // versions share their blocks with live objects and with each other, so the sum says little about space. The leader
 // measures the shared bytes in the background, and leaves them out of every figure that it reports. The same
-// measurement finds how much space an eviction could free.
+// measurement finds how much space an eviction could free, and what counts against the budgets (charges.go).
 
 package history
 
 import (
 	"context"
-	"encoding/binary"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -32,18 +31,25 @@ type measurement struct {
 	byBucket    map[uint64]measured // by bucket
 	rowsRead    int                 // rows
 	notBefore   time.Time           // the earliest beginning of the next measurement
+
+	originalsBefore map[uint64]uint64 // by bucket, see bucket.originalsBefore
+	charges         charges
 }
 
 // MeasureSharing measures how many bytes the past versions of each bucket share with other objects, and how many bytes
 // their eviction would free. A measurement takes many calls. Each call reads one page, if a measurement is running or
-// due, and reports whether more pages follow. Calls must not overlap.
+// due, and reports whether more pages follow. Calls must not overlap with each other, or with rounds.
 func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
+	if s.clock.Now().AwaitsPeer() { // that lasts only a moment, in which the originals cannot be told from the rest
+		return false, nil
+	}
 	current := &s.measuring
 	err = s.node.View(func(tx *table.Txn) error {
 		// Eviction spares what a bucket contained a day ago, so the measurement needs the raft index of that time.
 		dayAgoIndex := state.IndexAt(tx, s.clock.Now().Latest.Add(-oneDay).UnixNano())
 		if !current.isRunning() && current.isDue(tx.Index(), dayAgoIndex) {
-			current.begin(tx, dayAgoIndex) // lists the buckets to measure in bucketsLeft
+			term, _ := s.node.Leading()
+			current.begin(term, s.readRoundState(tx), dayAgoIndex) // lists the buckets to measure in bucketsLeft
 		}
 		if len(current.bucketsLeft) > 0 {
 			current.addPage(tx)
@@ -60,6 +66,7 @@ func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
 	case len(current.bucketsLeft) > 0:
 		return true, nil
 	}
+	s.charges = current.charges
 	result := current.finish()
 	s.lastMeasurement.Store(&result)
 	return false, nil
@@ -88,16 +95,29 @@ func (m *measurement) finish() map[uint64]measured {
 // begin starts to measure how many bytes of each bucket's history are shared with other objects, and how many could be
 // evicted. It only queues the buckets; addPage does the work. What a bucket contained at the raft index dayAgoIndex is
 // kept for undo, and will not count as evictable.
-func (m *measurement) begin(tx *table.Txn, dayAgoIndex uint64) {
-	*m = measurement{index: tx.Index(), dayAgoIndex: dayAgoIndex, byBucket: map[uint64]measured{}}
-	for row, history := range table.Histories.Scan(tx, nil, nil) {
+func (m *measurement) begin(term uint64, round roundState, dayAgoIndex uint64) {
+	*m = measurement{
+		index: round.appliedIndex, dayAgoIndex: dayAgoIndex, byBucket: map[uint64]measured{},
+		originalsBefore: map[uint64]uint64{}, charges: charges{term: term, byBucket: map[uint64]charge{}},
+	}
+	for _, bkt := range round.buckets {
 		m.rowsRead++ // determines the pause before the next measurement
-		if history.Bytes > 0 {
-			bucketID := binary.BigEndian.Uint64(row)
-			m.bucketsLeft = append(m.bucketsLeft, bucketID)
-			m.byBucket[bucketID] = measured{total: history.Bytes}
+		if bkt.Bytes > 0 {
+			m.bucketsLeft = append(m.bucketsLeft, bkt.id)
+			m.byBucket[bkt.id] = measured{total: bkt.Bytes}
+			m.originalsBefore[bkt.id] = bkt.originalsBefore
+			m.charges.byBucket[bkt.id] = charge{total: bkt.Bytes}
 		}
 	}
+}
+
+// originalsCutoff returns the raft index just before which a bucket held its originals. If the bucket had no recent
+// removal when the measurement began, that is the index of its first removal since then, or 0.
+func (m *measurement) originalsCutoff(tx *table.Txn, bucketID uint64) uint64 {
+	if index := m.originalsBefore[bucketID]; index != 0 {
+		return index
+	}
+	return state.NextRemoval(tx, bucketID, table.RemovalKey(bucketID, m.index+1, 0))
 }
 
 // addPage reads the next page of past versions of the first pending bucket. It adds up the bytes that these versions
@@ -105,8 +125,10 @@ func (m *measurement) begin(tx *table.Txn, dayAgoIndex uint64) {
 func (m *measurement) addPage(tx *table.Txn) {
 	bucketID := m.bucketsLeft[0]
 	dayAgoIndex := m.dayAgoIndex // what the bucket contained a day ago may not be evicted
-	page := state.MeasureSharing(tx, bucketID, dayAgoIndex, m.pageToken)
+	cutoffOf := func(id uint64) uint64 { return m.originalsCutoff(tx, id) }
+	page := state.MeasureSharing(tx, bucketID, dayAgoIndex, cutoffOf, m.pageToken)
 	m.rowsRead += page.Examined
+	m.charges.add(bucketID, page.Charged)
 
 	sums := m.byBucket[bucketID]
 	sums.shared += page.Shared

@@ -3,7 +3,6 @@ package history
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -14,10 +13,10 @@ func (r *rig) copy(bucket, key, toBucket, toKey string) {
 	r.change(ompb.New(&ompb.CopyKey{Source: ref(bucket), SourceKey: key, Ref: ref(toBucket), Key: toKey}))
 }
 
-// measure measures without the pause.
+// measure measures, even if no measurement is due.
 func (r *rig) measure() {
 	r.t.Helper()
-	r.measuring.notBefore = time.Time{}
+	r.measuring = measurement{}
 	for more := true; more; {
 		var err error
 		if more, err = r.MeasureSharing(r.t.Context()); err != nil {

@@ -74,6 +74,7 @@ func (s *Service) expireDue(ctx context.Context, b bucket) (bool, error) {
 func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHistory) (*ompb.Dropped, error) {
 	resp, err := s.node.Change(ctx, ompb.New(r))
 	dropped := resp.GetDropped()
+	s.deductDropped(r.BucketId, dropped)
 	s.metrics.expired.WithLabelValues(reason).Add(float64(dropped.GetObjects()))
 	return dropped, err
 }

@@ -16,19 +16,26 @@ const sharingPage = 2000
 type SharingPage struct {
 	Shared    uint64 // bytes of BucketHistory.Bytes that take no space of their own
 	Evictable uint64 // bytes of the blocks that only one past version has, if that version may be evicted
+	Charged   uint64 // bytes of the blocks that only unprotected past versions have
 	Examined  int    // past versions and blocks
 	Next      []byte // where the next page begins; nil: this is the last page
 }
 
-// MeasureSharing examines one page of a bucket's past (soft-deleted) versions, and adds up two amounts:
+// MeasureSharing examines one page of a bucket's past (soft-deleted) versions, and adds up three amounts:
 //   - Shared bytes take no extra space, because something else uses the same blocks, for example after a rename.
 //   - Evictable bytes would be freed by dropping the past versions that are not protected.
+//   - Charged bytes count against the budgets of the history. Each block counts once and with its whole length, as in
+//     Dropped.FreedBytes.
 //
 // pageToken is the Next of the previous page, or nil. dayAgo is the raft index of a day ago, or 0 if that is unknown.
-func MeasureSharing(tx *table.Txn, bucket, dayAgo uint64, pageToken []byte) (page SharingPage) {
+// cutoffOf returns the cutoff of ProtectedBytes for any bucket.
+func MeasureSharing(tx *table.Txn, bucket, dayAgo uint64, cutoffOf func(bucket uint64) uint64,
+	pageToken []byte) (page SharingPage) {
 	history := table.Histories.Get(tx, table.U64(bucket))
 	references := table.References.Iter(tx, nil)
 	defer references.Close()
+	cutoff := cutoffOf(bucket)
+	counter := chargeCounter{tx: tx, references: references, cutoffOf: cutoffOf, protected: map[string]bool{}}
 
 	for past := range removals(tx, bucket, pageToken, present /* up to */, math.MaxInt /* limit */) {
 		if page.Examined >= sharingPage {
@@ -36,7 +43,9 @@ func MeasureSharing(tx *table.Txn, bucket, dayAgo uint64, pageToken []byte) (pag
 			break
 		}
 		version := table.Past.Get(tx, past.row())
-		page.Shared += sharedBytes(references, past.reference(), version)
+		own := ownBlocks(references, past.reference(), version)
+		page.Shared += sharedBytes(version, own)
+		page.Charged += counter.chargedBytes(history, past, version, own, cutoff)
 
 		// A version is protected if the bucket may have had it a day ago, or if a snapshot or a fork pins it.
 		existedDayAgo := version.GetWrittenIndex() <= dayAgo && dayAgo < past.removed.index
@@ -62,16 +71,26 @@ func soleBytes(tx *table.Txn, version *ompb.KeyInfo) (total uint64) {
 	return total
 }
 
-// sharedBytes returns how much of a past version's size takes no extra space, because its blocks are already counted
-// for another version or for an upload.
+// ownBlocks returns the blocks of a past version that are not counted for another version or for an upload.
 //
 // references iterates over table.References, which lists the users of each block. versionRef is the name under which
 // this version appears there.
-func sharedBytes(references *table.Iter, versionRef reference, version *ompb.KeyInfo) uint64 {
+func ownBlocks(references *table.Iter, versionRef reference, version *ompb.KeyInfo) map[blockID]bool {
+	own := map[blockID]bool{}
+	for _, block := range version.GetBlocks() {
+		if id := idOf(block); !isCountedElsewhere(references, id, versionRef) {
+			own[id] = true
+		}
+	}
+	return own
+}
+
+// sharedBytes returns how much of a past version's size takes no extra space. own is the result of ownBlocks.
+func sharedBytes(version *ompb.KeyInfo, own map[blockID]bool) uint64 {
 	var stored, shared uint64
 	for _, block := range version.GetBlocks() {
 		stored += block.Length
-		if isCountedElsewhere(references, idOf(block), versionRef) {
+		if !own[idOf(block)] {
 			shared += block.Length
 		}
 	}

@@ -29,21 +29,26 @@ func (c *call) measureSnapshots(bucket *ompb.BucketInfo, snapshots []*ompb.Snaps
 // That includes the versions that the bucket held just before the raft index cutoff.
 func ProtectedBytes(tx *table.Txn, bucket uint64, history *ompb.BucketHistory, cutoff uint64) (total uint64) {
 	for past := range removals(tx, bucket, nil /* from */, present /* up to */, math.MaxInt /* limit */) {
-		version := table.Past.Head(tx, past.row())
-		switch {
-		case past.pinned(history): // a snapshot or a fork needs the version
-			total += version.GetSize()
-		case past.isMarkerOrUndoneByAdmin():
-			// What an administrator's undo has replaced is kept, so that the undo can be reversed. Delete markers
-			// carry the same flag, but their size is 0.
-			total += version.GetSize()
-		default:
-			// Undoing the last day needs the versions that were in the bucket just before cutoff. For all other
-			// versions, this adds 0.
-			total += sizeJustBefore(tx, past, version, cutoff)
-		}
+		total += protectedSize(tx, history, past, table.Past.Head(tx, past.row()), cutoff)
 	}
 	return total
+}
+
+// protectedSize returns how many bytes at the beginning of one past version are protected; see ProtectedBytes.
+func protectedSize(tx *table.Txn, history *ompb.BucketHistory, past removal, version *ompb.KeyInfo,
+	cutoff uint64) uint64 {
+	switch {
+	case past.pinned(history): // a snapshot or a fork needs the version
+		return version.GetSize()
+	case past.isMarkerOrUndoneByAdmin():
+		// What an administrator's undo has replaced is kept, so that the undo can be reversed. Delete markers carry
+		// the same flag, but their size is 0.
+		return version.GetSize()
+	default:
+		// Undoing the last day needs the versions that were in the bucket just before cutoff. For all other versions,
+		// this is 0.
+		return sizeJustBefore(tx, past, version, cutoff)
+	}
 }
 
 // isMarkerOrUndoneByAdmin reports whether the removed version is a delete marker, or was replaced by an administrator's
