@@ -146,6 +146,9 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 		return s.write(ctx, sealed)
 	case *ompb.Request_ChangeTargets:
 		return s.write(ctx, s.sealTarget(req))
+	case *ompb.Request_PurgeHistory:
+		s.clientRequests.Add(1)
+		return s.purgeHistory(ctx, req)
 	case *ompb.Request_CreateSnapshot:
 		if op.CreateSnapshot.Schedule != "" {
 			return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself takes scheduled snapshots")

@@ -307,7 +307,7 @@ type Purged struct {
 	Objects, Bytes uint64   // dropped
 	Kept           uint64   // because snapshots show them
 	Locked         uint64   // because locked snapshots show them
-	Shared         uint64   // of the dropped ones: their bytes stay, because other objects or versions have them too
+	Shared         uint64   // of the dropped ones: some bytes may stay, because other objects or versions have them
 	Forks          []string // up to 20 forks, as volume/bucket, which may have copies
 }
 

@@ -27,8 +27,8 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 	}
 
 	result, firstBlocks := c.purgePage(bucket, history, r)
-	// Count the purged versions whose data lives on in a copy. A copy of an object shares all its blocks, so the first
-	// block serves as a sample.
+	// Count the purged versions whose data lives on in a copy. The first block is only a sample, but the count must
+	// stay as it is, because the response is stored. The leader completes the count with CountMayRemain.
 	for _, id := range firstBlocks {
 		if BlockReferenced(c.tx, id) {
 			result.Shared++

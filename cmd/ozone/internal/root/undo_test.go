@@ -318,4 +318,6 @@ func TestPurgeOfAllBuckets(t *testing.T) {
 	ozone("sh bucket purge-history --all", "nothing was deleted")
 	ozone("sh bucket purge-history --all -y", "Erased 4 soft-deleted objects")
 	ozone("sh key cat vol1/live/current", "text")
+	ozone("sh key rename vol1/live current renamed", success)
+	ozone("sh bucket purge-history --all -y", "The bytes of 1 soft-deleted object may remain in copies")
 }

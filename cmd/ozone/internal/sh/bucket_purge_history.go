@@ -143,7 +143,7 @@ func bucketsToPurge(ctx context.Context, c cli.Cluster, a cli.URI, deleted bool)
 // printPurged prints what is erased and where copies remain.
 func printPurged(s *cli.Session, done client.Purged) {
 	fmt.Fprintf(s.Out, "Erased %s (%s).\n", counted(done.Objects, "soft-deleted object"), humanize.IBytes(done.Bytes))
-	// Shared counts the erased objects whose bytes another object still uses.
+	// Shared counts the erased objects of which another object may still use some bytes.
 	freesSpace := done.Bytes > 0 && done.Shared < done.Objects
 	if freesSpace {
 		fmt.Fprintln(s.Out, "The space returns within seconds if it is short. Otherwise that takes about six minutes "+
@@ -157,8 +157,8 @@ func printPurged(s *cli.Session, done client.Purged) {
 		fmt.Fprintf(s.Out, "Locked snapshots keep %s.\n", counted(done.Locked, "soft-deleted object"))
 	}
 	if done.Shared > 0 {
-		fmt.Fprintf(s.Out, "The bytes of %s remain in copies, in other versions, or under earlier names. Delete and "+
-			"purge those too.\n", counted(done.Shared, "soft-deleted object"))
+		fmt.Fprintf(s.Out, "The bytes of %s may remain in copies, in other versions, or under earlier names. "+
+			"Delete and purge those too.\n", counted(done.Shared, "soft-deleted object"))
 	}
 	if len(done.Forks) > 0 {
 		fmt.Fprintf(s.Out, "Forks may have copies; delete and purge those too: %s\n", strings.Join(done.Forks, " "))
