@@ -23,3 +23,21 @@ func TestListingShowsNoMoreThanAHead(t *testing.T) {
 		}
 	}
 }
+
+// XML cannot hold the bytes of a value that is not UTF-8, so a listing shows them as characters of Latin-1.
+func TestListingShowsLatin1Metadata(t *testing.T) {
+	w := newTown(t)
+	w.ok("alice", "PUT /shown", "")
+	w.ok("alice", "PUT /shown/menu", "", "x-amz-meta-place", "caf\xe9", "content-disposition", "th\xe9")
+	for listing, values := range map[string][]string{
+		"/shown?list-type=ext-v1": {">café<"},
+		"/shown?metadata=true":    {">café<", ">thé<"},
+	} {
+		got := w.ok("alice", "GET "+listing, "")
+		for _, want := range values {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: got %s, want %s in it", listing, got, want)
+			}
+		}
+	}
+}

@@ -71,7 +71,7 @@ func (s *Service) listedMetadata(r *request.Request, on *request.Resource, bucke
 // metadataEntries returns the user metadata in m, in the order of their names.
 func metadataEntries(m client.Meta) (entries []s3xml.MetadataEntry) {
 	for _, name := range slices.Sorted(maps.Keys(m.Metadata)) {
-		entries = append(entries, s3xml.MetadataEntry{Name: name, Value: m.Metadata[name]})
+		entries = append(entries, s3xml.MetadataEntry{Name: name, Value: request.Readable(m.Metadata[name])})
 	}
 	return entries
 }
@@ -82,7 +82,7 @@ func metadataHeaders(m client.Meta) (out []s3xml.MetadataHeader) {
 	invalidInXML := func(c rune) bool { return !request.LetterOrDigit(c) && !strings.ContainsRune("-_.", c) }
 	add := func(name, value string) {
 		if !strings.ContainsFunc(name, invalidInXML) {
-			out = append(out, s3xml.MetadataHeader{XMLName: xml.Name{Local: name}, Value: value})
+			out = append(out, s3xml.MetadataHeader{XMLName: xml.Name{Local: name}, Value: request.Readable(value)})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Headers)) {

@@ -26,6 +26,9 @@ func Text(value string) string {
 	return text.String()
 }
 
+// Readable returns a value that Text has converted, for a document that holds characters and not bytes.
+func Readable(s string) string { return strings.TrimPrefix(s, latin1Prefix) }
+
 // IsValidHeaderValue reports whether v is valid as the value of a header.
 func IsValidHeaderValue(v string) bool {
 	return !strings.ContainsFunc(v, func(c rune) bool {
