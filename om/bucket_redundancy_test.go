@@ -47,6 +47,63 @@ func TestTheSchemeOfABucket(t *testing.T) {
 	}
 }
 
+// Nothing lowers the number of copies of a container, and buckets share containers. So a THREE that the store cannot
+// fulfil would leave a warning for ever.
+func TestThreeCopiesNeedThreeDatanodes(t *testing.T) {
+	for _, c := range []struct {
+		name                  string
+		byDefault, registered int
+		want                  error
+	}{
+		{"one datanode", 1, 1, ozerr.TooFewDatanodes},
+		{"two datanodes", 1, 2, ozerr.TooFewDatanodes},
+		{"three datanodes, all of them down", 1, 3, nil},
+		{"a cluster for three copies that is starting", 3, 0, nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cfg, _ := testConfig(t, t.TempDir())
+			cfg.Blocks.Replication = c.byDefault
+			s := openServer(t, cfg)
+			startNodes(t, s, c.registered)
+			ref := makeBucket(t, s)
+			closeServer(t, s)
+			s = openServer(t, cfg) // no datanode reports to this om
+			defer closeServer(t, s)
+
+			created := &ompb.BucketRef{Volume: ref.Volume, Bucket: "created"}
+			create := ompb.New(&ompb.CreateBucket{Volume: created.Volume, Bucket: created.Bucket, Replication: "THREE"})
+			for bucket, req := range map[*ompb.BucketRef]*ompb.Request{ref: setScheme(ref, "THREE", "none"), created: create} {
+				if _, err := s.Submit(testContext(t), req); !errors.Is(err, c.want) {
+					t.Errorf("%v: got %v, want %v", req, err, c.want)
+				}
+				resp, _ := s.Submit(testContext(t), ompb.New(&ompb.GetBucket{Ref: bucket})) // it may not exist
+				hasThree := resp.GetBucket().GetReplication() == "THREE"
+				if want := c.want == nil; hasThree != want {
+					t.Errorf("after %v, the bucket has THREE: got %t, want %t", req, hasThree, want)
+				}
+			}
+		})
+	}
+}
+
+// The console sends both settings of a bucket when the user changes only the scheme.
+func TestABucketMayKeepThreeCopiesOnOneDatanode(t *testing.T) {
+	cfg, _ := testConfig(t, t.TempDir())
+	s := openServer(t, cfg)
+	startNodes(t, s, 1)
+	ref := makeBucket(t, s)
+	closeServer(t, s)
+
+	cfg.Blocks.Replication = 1
+	s = openServer(t, cfg)
+	defer closeServer(t, s)
+	submit(t, s, setScheme(ref, "THREE", "none"))
+	submit(t, s, setScheme(ref, "ONE", "none"))
+	if _, err := s.Submit(testContext(t), setScheme(ref, "THREE", "none")); !errors.Is(err, ozerr.TooFewDatanodes) {
+		t.Errorf("from ONE back to THREE: got %v, want %v", err, ozerr.TooFewDatanodes)
+	}
+}
+
 // om stops right after the log has the bucket's new setting. Only a closed container gets more copies.
 func TestASingleCopyIsClosedAfterARestart(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())

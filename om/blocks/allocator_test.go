@@ -62,7 +62,8 @@ func agreeable() proposeFunc {
 		next++
 		if c := req.GetCreateContainer(); c != nil {
 			return &ompb.Response{Result: &ompb.Response_Container{Container: &ompb.ContainerInfo{Id: next,
-				Replication: c.Replication, Nodes: c.Nodes, Scheme: c.Scheme, Encoding: c.Encoding}}}, nil
+				Replication: c.Replication, Nodes: c.Nodes, Scheme: c.Scheme, FixedScheme: c.FixedScheme,
+				Encoding: c.Encoding}}}, nil
 		}
 		reserved := &ompb.IDRange{First: next, End: next + req.GetReserveIds().GetCount()}
 		next = reserved.End

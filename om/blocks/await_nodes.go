@@ -99,3 +99,16 @@ func (m *Manager) checkClusterSize(req allocRequest) error {
 	return ozerr.New(ozerr.TooFewDatanodes, "replication %s needs %d datanodes, and the cluster has %d: "+
 		"add datanodes, or use replication ONE", req.replication, req.wantedReplicas, registered)
 }
+
+// CheckThreeCopies returns TooFewDatanodes if a user may not choose replication THREE, because the store is set up for
+// one copy and has fewer than three datanodes. A container never returns to one copy, so the choice could not be taken
+// back. Datanodes count even while they are down, and a store whose default is THREE may still be starting.
+func (m *Manager) CheckThreeCopies() error {
+	registered := len(m.nodes.All())
+	if m.cfg.Replication > 1 || registered >= 3 {
+		return nil
+	}
+	return ozerr.New(ozerr.TooFewDatanodes, "replication THREE needs 3 datanodes or disks, and the store has %d: "+
+		`use ONE, or add some first (in Compose, put OZONE_REPLICATION_FACTOR=3 into .env, and run "up -d")`,
+		registered)
+}

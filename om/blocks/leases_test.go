@@ -105,7 +105,9 @@ func TestLeasesWithFewDatanodes(t *testing.T) {
 	type request = ompb.AllocateBlocks
 	acrossMachines := func(cfg *Config) { cfg.AcrossMachines = true }
 	threeAcks := func(cfg *Config) { cfg.MinReplicas = 3 }
+	oneCopy := func(cfg *Config) { cfg.Replication = 1 }
 	defaults := func(*Config) {}
+	threeForOneKey := &request{Replication: "THREE", Scheme: "none", FixedScheme: true}
 	for _, c := range []struct {
 		name        string
 		nodes, full string
@@ -126,6 +128,11 @@ func TestLeasesWithFewDatanodes(t *testing.T) {
 			&request{ExcludeNodes: []string{"a1"}}, 0, ozerr.Unavailable},
 		{"all are required, and the cluster is too small", "a1", "", threeAcks,
 			&request{Replication: "ONE", Scheme: "rs-2-2-1024k"}, 0, ozerr.TooFewDatanodes},
+		{"THREE for one key, on two datanodes", "a1 b1", "", oneCopy, threeForOneKey, 0, ozerr.TooFewDatanodes},
+		{"THREE for one key, on three datanodes", "a1 b1 c1", "", oneCopy, threeForOneKey, 2, ""},
+		{"THREE for one key, on a mirror", "a1 a2", "", defaults, threeForOneKey, 2, ""},
+		{"a bucket that has THREE, on two datanodes", "a1 b1", "", oneCopy,
+			&request{Replication: "THREE", Scheme: "none"}, 2, ""},
 		{"a mirror", "a1 a2", "", defaults, &request{}, 2, ""},
 		{"a mirror with a failed disk", "a1 a2", "", defaults, &request{ExcludeNodes: []string{"a2"}}, 1, ""},
 		{"a mirror with a full disk", "a1 a2", "a2", defaults,
