@@ -26,6 +26,7 @@ func (c *Census) MayFail() *ompb.Safety {
 
 	lacksMetadataCopies := indexed.goodCopyCount(c.Metadata) < c.Metadata.Wanted
 	result.ShortMetadata = lacksMetadataCopies
+	result.HasSingleCopies = slices.ContainsFunc(c.Data, func(container Group) bool { return container.Wanted == 1 })
 	indexed.countIncompleteContainers(result)
 	result.Silent = indexed.silent()
 	result.Summary = indexed.summary(result)

@@ -10,6 +10,7 @@ func TestEachInputOfTheSafety(t *testing.T) {
 	type verdict struct {
 		unconfirmed, short, unreadable uint64 // containers
 		shortMetadata, unknown         bool
+		singleCopies                   bool
 		silent                         int
 	}
 	// The container has six shards, of which a read needs four.
@@ -24,6 +25,9 @@ func TestEachInputOfTheSafety(t *testing.T) {
 		return func(c *Census) { c.Servers[i].Condition = condition }
 	}
 	firstShardOn := func(id string) func(*Census) { return func(c *Census) { c.Data[0].Copies[0].Server = id } }
+	oneCopyOf := func(wanted int) func(*Census) {
+		return func(c *Census) { c.Data[0] = Group{GoodCopies([]string{"dn0"}), 1, wanted} }
+	}
 	for name, test := range map[string]struct {
 		change func(*Census)
 		want   verdict
@@ -40,13 +44,15 @@ func TestEachInputOfTheSafety(t *testing.T) {
 		"a dead om":                {server(6, Gone), verdict{shortMetadata: true}},
 		"an unknown datanode":      {firstShardOn("dn9"), verdict{short: 1}},
 		"two shards on a datanode": {firstShardOn("dn1"), verdict{short: 1}},
+		"a single copy":            {oneCopyOf(1), verdict{singleCopies: true}},
+		"one copy of three":        {oneCopyOf(3), verdict{short: 1}},
 	} {
 		c := threeMachines()
 		test.change(c)
 		s := c.MayFail()
 		got := verdict{
 			s.UnconfirmedContainers, s.ShortContainers, s.UnreadableContainers,
-			s.ShortMetadata, s.Unknown, len(s.Silent),
+			s.ShortMetadata, s.Unknown, s.HasSingleCopies, len(s.Silent),
 		}
 		if got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)

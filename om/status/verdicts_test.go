@@ -59,6 +59,8 @@ func circumstances(f *Facts) map[string]func() {
 		"copies-unknown":   func() { f.Safety.Unknown = true },
 		"silent-server":    func() { f.Safety.Silent = []string{"om2"} },
 		"short-metadata":   func() { f.Safety.ShortMetadata = true },
+		"single-copies":    func() { f.Safety.HasSingleCopies = true },
+		"default-of-one":   func() { f.Replicas = 1 },
 		"check-passed":     func() { checked(true) },
 		"check-broken-off": func() { checked(false) },
 		"check-warned":     func() { checked(false, &ompb.Finding{Severity: ompb.Finding_WARNING}) },
@@ -343,6 +345,9 @@ func TestWhenTheSummaryOfSafetyIsShown(t *testing.T) {
 		"development one-server":     true,
 		"development short-metadata": true,
 		"development copies-unknown": true,
+
+		"development single-copies":                true,
+		"development single-copies default-of-one": false,
 	} {
 		f := factsWith(t, given)
 		f.Safety.Summary = "summary"

@@ -37,6 +37,7 @@ type Safety struct {
 	UnconfirmedContainers uint64   `protobuf:"varint,8,opt,name=unconfirmed_containers,json=unconfirmedContainers,proto3" json:"unconfirmed_containers,omitempty"` // some copies or shards may be incomplete or out of reach
 	ShortMetadata         bool     `protobuf:"varint,9,opt,name=short_metadata,json=shortMetadata,proto3" json:"short_metadata,omitempty"`                         // fewer copies of the metadata are confirmed than there should be
 	Silent                []string `protobuf:"bytes,10,rep,name=silent,proto3" json:"silent,omitempty"`                                                            // servers that have not answered, and are not known to be down
+	HasSingleCopies       bool     `protobuf:"varint,11,opt,name=has_single_copies,json=hasSingleCopies,proto3" json:"has_single_copies,omitempty"`                // some containers are meant to have only one copy
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -139,6 +140,13 @@ func (x *Safety) GetSilent() []string {
 		return x.Silent
 	}
 	return nil
+}
+
+func (x *Safety) GetHasSingleCopies() bool {
+	if x != nil {
+		return x.HasSingleCopies
+	}
+	return false
 }
 
 // Tolerance is how many disks, or machines, or racks may fail, whichever they are.
@@ -579,7 +587,7 @@ var File_ompb_safety_proto protoreflect.FileDescriptor
 
 const file_ompb_safety_proto_rawDesc = "" +
 	"\n" +
-	"\x11ompb/safety.proto\x12\bozone.om\x1a\x14ompb/data_keys.proto\"\x97\x03\n" +
+	"\x11ompb/safety.proto\x12\bozone.om\x1a\x14ompb/data_keys.proto\"\xc3\x03\n" +
 	"\x06Safety\x12\x18\n" +
 	"\asummary\x18\x01 \x01(\tR\asummary\x12\x18\n" +
 	"\aunknown\x18\x02 \x01(\bR\aunknown\x12)\n" +
@@ -591,7 +599,8 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\x16unconfirmed_containers\x18\b \x01(\x04R\x15unconfirmedContainers\x12%\n" +
 	"\x0eshort_metadata\x18\t \x01(\bR\rshortMetadata\x12\x16\n" +
 	"\x06silent\x18\n" +
-	" \x03(\tR\x06silent\"S\n" +
+	" \x03(\tR\x06silent\x12*\n" +
+	"\x11has_single_copies\x18\v \x01(\bR\x0fhasSingleCopies\"S\n" +
 	"\tTolerance\x12\x14\n" +
 	"\x05disks\x18\x01 \x01(\rR\x05disks\x12\x1a\n" +
 	"\bmachines\x18\x02 \x01(\rR\bmachines\x12\x14\n" +
