@@ -40,7 +40,7 @@ func TestComposeFirstUse(t *testing.T) {
 	refused := c.gateway("s3g").Do(t.Context(), "PUT", "/bucket1/refused", content)
 	check(t, refused.Expect(http.StatusServiceUnavailable))
 	wantCount(t, string(refused.Body), "Datanodes are missing", 1)
-	c.awaitStatus("Put OZONE_REPLICATION_FACTOR=3 into .env")
+	c.awaitStatus("put OZONE_REPLICATION_FACTOR=3 into .env")
 	c.write(".env", "OZONE_REPLICATION_FACTOR=3")
 
 	t.Log("secure mode keeps the data")
@@ -76,7 +76,7 @@ func TestComposeFirstUse(t *testing.T) {
 	c.run("up", "-d", "--scale", "datanode=5")
 	c.awaitStatus("5 datanodes")
 	c.run("up", "-d")
-	c.awaitStatus(`What to do: Run "docker-compose up -d --scale datanode=5"`)
+	c.awaitStatus(`What to do: If you have used --scale, repeat that option with every "up"`)
 	c.run("up", "-d", "--scale", "datanode=5")
 	testenv.EventuallyWithin(t, 2*time.Minute, "all datanodes are back", func() (any, bool) {
 		list := c.run("exec", "-T", "om", "ozone", "admin", "datanode", "list")

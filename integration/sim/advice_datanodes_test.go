@@ -44,10 +44,11 @@ func TestAdviceForDatanodesThatAreAway(t *testing.T) {
 		replaced := nodes[0]
 		c.wipe(replaced.Host)
 		c.start(replaced.Host)
-		c.cure(advice.Quotes{"datanodes-down": "ozone admin datanode forget ID"}, func() {
-			c.await("the data has been copied", 20*time.Minute, func() error {
-				return c.admin.ForgetNode(c.ctx(), replaced.ID)
-			})
+		c.cure(advice.Quotes{"datanodes-down": "ozone admin datanode decommission ID"}, func() {
+			c.must(c.admin.SetNodeState(c.ctx(), replaced.ID, "DECOMMISSIONING", time.Time{}))
+		})
+		c.await("the old id can be forgotten", 20*time.Minute, func() error {
+			return c.admin.ForgetNode(c.ctx(), replaced.ID)
 		})
 		c.must(c.get(c.admin, "early"))
 	})

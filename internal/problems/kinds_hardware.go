@@ -31,6 +31,13 @@ const (
 	TablesDisplaced       Kind = "tables-displaced"
 )
 
+// lostDatanodeAdvice is the way out if starting a datanode does not end its problem. om cannot know whether the data
+// are lost, because the new id has no connection with the old one.
+func lostDatanodeAdvice() Advice {
+	return Say("If a datanode has lost all its data, it comes back under a new id, and the old id stays down. "+
+		"In that case, give up the old id with %q.", Command("ozone admin datanode decommission ID"))
+}
+
 var hardwareEntries = [...]Entry{{
 	Kind:     TooManyDisksLost,
 	Severity: Error,
@@ -90,8 +97,8 @@ var hardwareEntries = [...]Entry{{
 	Counts:   "disk",
 	Title:    "failed",
 	Meaning:  "The contents are copied from other datanodes to other disks.",
-	Advice: Say("Repair or replace the disks, and then restart their datanodes. The log of the datanode has the " +
-		"details."),
+	Advice: Say("Repair or replace the disks, and then restart their datanodes. The log of the datanode has the "+
+		"details. %s", lostDatanodeAdvice()),
 	Causes: []Kind{TooManyDisksLost, DisksLost, DisksRebuilding},
 }, {
 	Kind:     DisksUnresponsive,
@@ -108,9 +115,7 @@ var hardwareEntries = [...]Entry{{
 	Title:    "down",
 	Meaning: "Their copies are unreachable. After some minutes, they are made again from others, if there are " +
 		"any.",
-	Advice: Say("Start them again. If a disk or machine was replaced, wait until its data has been copied, and "+
-		"run %q. Without that command, the old datanode is listed for a week by default.",
-		Command("ozone admin datanode forget ID")),
+	Advice: Say("Start them again. %s", lostDatanodeAdvice()),
 	Causes: []Kind{TooManyDisksLost, DisksLost, DisksRebuilding, MachinesDown, DisksFailed},
 }, {
 	Kind:     DatanodesSilent,

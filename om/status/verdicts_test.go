@@ -299,7 +299,7 @@ func TestEachInputOfTheWords(t *testing.T) {
 		{"job-late job-idle", "job-late", "nothing has failed"},
 		{"job-late job-error", "job-late", "nothing has failed"},
 		{"lost-object restored", "lacking", "put good copies of them into the backup"},
-		{"lost-object", "silent1", "Start the datanodes that are down."},
+		{"lost-object", "silent1", "Start the datanodes that are down, if their data still exist."},
 		{"lost-object dead1", "one-server", "Mount the missing disks."},
 		{"restored paused restoring", "trial", "Objects are read from the backup"},
 		{"restored paused trial", "restoring", "Objects are read from the backup"},
