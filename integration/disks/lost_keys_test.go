@@ -192,7 +192,7 @@ func (o *keyOwner) follow(message string) {
 		o.copyKey(m[1], paths)
 	} else if m := find(`^\w+ (.*) were removed, but not (\S+)\. .* Copy the file back`); m != nil {
 		o.copyKey(m[2], strings.Fields(m[1]))
-	} else if m := find(`a key is new in (.*), but still the old one in (\S+)\. .* Copy the file that you want`); m != nil {
+	} else if m := find(`the key in (.*) is not that of the last start, which is in (\S+)\. `); m != nil {
 		o.copyKey(m[2], strings.Fields(m[1]))
 	} else if m := find(`run: ozone (admin om restore .*)`); m != nil {
 		o.store.Admin(o.t).Run(m[1])

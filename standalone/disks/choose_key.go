@@ -145,8 +145,9 @@ func (c keyCopies) chooseReplacement() ([]byte, error) {
 // in c.current still have currentKey. c.current must not be empty.
 func (c keyCopies) checkNoPartialChange(currentKey []byte) error {
 	if changed := c.editedByOperator(currentKey); len(changed) > 0 {
-		return ozerr.New(ozerr.InvalidRequest, "a key is new in %s, but still the old one in %s. Nothing was changed. "+
-			"Copy the file that you want over the others, then start again", c.paths(changed), c.paths(c.current))
+		return ozerr.New(ozerr.InvalidRequest, "the key in %s is not that of the last start, which is in %s. "+
+			"Nothing was changed. Save a copy of both, copy the file that you want over the others, and start again",
+			c.paths(changed), c.paths(c.current))
 	}
 	if len(c.removed) > 1 { // a single missing file counts as damage, and is written again
 		return ozerr.New(ozerr.InvalidRequest, "%s were removed, but not %s. Nothing was changed. Copy the file back, "+

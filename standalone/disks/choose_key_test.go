@@ -66,7 +66,7 @@ func TestKeyIsChangedOnSomeDisks(t *testing.T) {
 func TestKeyIsMistypedOrRemovedOnSomeDisks(t *testing.T) {
 	s, _, _ := shelfWithKey(t, AdminKey)
 	s.putKey(AdminKey, "too short", 1, 2)
-	s.refuses("still the old one in " + s.path(3, AdminKey))
+	s.refuses("the last start, which is in " + s.path(3, AdminKey))
 	s.must(os.Remove(s.path(1, AdminKey)), os.Remove(s.path(2, AdminKey)))
 	s.refuses("were removed, but not " + s.path(3, AdminKey))
 	s.must(os.Remove(s.path(3, AdminKey)))

@@ -60,7 +60,7 @@ func TestKeyIsChangedOnSomeDisksOfAMember(t *testing.T) {
 	s.must(s.start(t.Context()))
 	next := validKey(SSEKey, "4")
 	s.putKey(SSEKey, next, 1)
-	s.refuses("still the old one in " + s.path(2, SSEKey))
+	s.refuses("the last start, which is in " + s.path(2, SSEKey))
 	s.putKey(SSEKey, next, 2)
 	s.must(s.start(t.Context()))
 	s.wantKey(SSEKey, next, 1, 2)

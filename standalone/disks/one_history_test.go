@@ -100,7 +100,7 @@ func TestStartsWithAStaleDiskDoNotPutItsKeyBack(t *testing.T) {
 	s.only(2)
 	s.must(s.start(t.Context()), s.start(t.Context()))
 	s.only(1, 2)
-	s.refuses("Copy the file that you want")
+	s.refuses("copy the file that you want")
 	s.wantKey(SSEKey, next, 1)
 }
 
