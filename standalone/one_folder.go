@@ -214,19 +214,24 @@ func (f *oneFolder) checkNotOneOfSeveralDisks() error {
 		"name the folders of all of them, also of those that are lost", f.c.DataDir())
 }
 
-// checkHasMetadata returns an error if the folder has the data of a store, but lacks om's directory with the metadata.
+// checkHasMetadata returns an error if the folder has the data of a store, but om's directory is gone or emptied.
 // Without this check, om would create a new, empty store beside the old data.
 func (f *oneFolder) checkHasMetadata() error {
 	dir := f.c.DataDir()
 	// The error is ignored here, because the datanode reports an unreadable id when it starts.
 	clusterID, _ := datanode.ClusterOf(filepath.Join(dir, datanodeName(1)))
 	hasData := clusterID != "" // the datanode has been part of a store
-	if !hasData || f.hasFile("om") {
+	if !hasData || slices.ContainsFunc(metadataParts(), f.hasFile) {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s has objects, but their metadata in %[1]s/om is missing. Nothing was "+
-		"changed. If the folder is a copy, complete the copy. If the metadata is lost, run: "+
-		"ozone admin om restore %[1]s/datanode-1/om-backup --to %[1]s/om", dir)
+		"changed. If the folder is a copy, complete the copy. If the metadata is lost, move aside what is left "+
+		"in %[1]s/om, and run: ozone admin om restore %[1]s/datanode-1/om-backup --to %[1]s/om", dir)
+}
+
+// metadataParts returns the folders in which om keeps or restores its state. If only some are lost, om says what to do.
+func metadataParts() []string {
+	return []string{"om/log", "om/snapshot", "om/table", "om/" + raftnode.BuildingDir}
 }
 
 // checkRestoredMetadata returns an error if the operator has just restored om's metadata from an old backup, although
@@ -261,7 +266,7 @@ func (f *oneFolder) refreshFileList() (err error) {
 		disks.NewFile, disks.MultiDiskMarker, disks.SSEKey, disks.SSEKeyNeeded, "om", datanodeName(1),
 		".minio.sys", ".mini-ozone",
 	}
-	for _, name := range names {
+	for _, name := range append(names, metadataParts()...) {
 		if f.files[name], err = presence.Exists(filepath.Join(f.c.DataDir(), name)); err != nil {
 			return err
 		}

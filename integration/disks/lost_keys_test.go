@@ -38,7 +38,7 @@ var keyFaults = map[string]func(path string, content []byte) error{
 // keyLoss is one accident. Its paths begin with the name of a folder of the store.
 type keyLoss struct {
 	folders int
-	faults  map[string]string // a name from keyFaults, or "lost" for a whole folder, by path
+	faults  map[string]string // a name from keyFaults by path; or "lost", for whole folders and patterns
 }
 
 // keyLosses returns accidents that leave at least one good copy of each key.
@@ -64,6 +64,8 @@ func keyLosses() (losses []keyLoss) {
 	}
 	return append(losses,
 		keyLoss{1, map[string]string{"d1/om": "lost"}},
+		keyLoss{1, map[string]string{"d1/om/*": "lost"}},
+		keyLoss{1, map[string]string{"d1/om/log": "lost", "d1/om/snapshot": "lost", "d1/om/table": "lost"}},
 		keyLoss{4, map[string]string{"d1": "lost"}},
 		keyLoss{4, map[string]string{"d1/om": "lost"}},
 		keyLoss{4, map[string]string{"d1/om": "lost", "d2/om": "lost", "d3/om": "lost"}},
@@ -82,7 +84,7 @@ func TestAdviceLosesNoKey(t *testing.T) {
 			for path, fault := range loss.faults {
 				path = filepath.Join(o.dir, path)
 				if fault == "lost" {
-					check(t, os.RemoveAll(path))
+					o.eachMatch(path, os.RemoveAll)
 					continue
 				}
 				content, err := os.ReadFile(path)
@@ -194,10 +196,20 @@ func (o *keyOwner) follow(message string) {
 		o.copyKey(m[2], strings.Fields(m[1]))
 	} else if m := find(`the key in (.*) is not that of the last start, which is in (\S+)\. `); m != nil {
 		o.copyKey(m[2], strings.Fields(m[1]))
-	} else if m := find(`run: ozone (admin om restore .*)`); m != nil {
-		o.store.Admin(o.t).Run(m[1])
+	} else if m := find(`move aside what is left in (\S+), and run: ozone (admin om restore .*)`); m != nil {
+		aside := o.t.TempDir()
+		o.eachMatch(m[1]+"/*", func(path string) error { return os.Rename(path, aside+"/"+filepath.Base(path)) })
+		o.store.Admin(o.t).Run(m[2])
 	} else {
 		o.t.Fatal("the owner does not know what to do")
+	}
+}
+
+func (o *keyOwner) eachMatch(pattern string, change func(path string) error) {
+	paths, err := filepath.Glob(pattern)
+	check(o.t, err)
+	for _, path := range paths {
+		check(o.t, change(path))
 	}
 }
 
