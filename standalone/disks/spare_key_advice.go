@@ -31,9 +31,9 @@ func WithSpareKeyAdvice(err error, folders []string) error {
 			if len(folders) > 1 {
 				path = name + " in each folder"
 			}
-			return fmt.Errorf("%w. The key is not lost: the spare %s has the keys of the last start. Unless you have "+
-				"changed them on purpose, rename %s, if it exists, and copy the spare in its place (cp -p)",
-				err, sparePath, path)
+			return fmt.Errorf("a key file is missing or changed, but the spare %s has the keys of the last start. "+
+				"Unless you have changed them on purpose, rename %s, if it exists, and copy the spare in its place "+
+				"(cp -p). The error was: %w", sparePath, path, err)
 		}
 	}
 	return err
