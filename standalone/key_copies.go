@@ -31,7 +31,7 @@ func keyCopies(dir string) map[string]string {
 func (f *oneFolder) recoverKeyFiles() error {
 	for path, spare := range keyCopies(f.c.DataDir()) {
 		spareContent, err := keyfile.Read(spare)
-		if err != nil {
+		if err != nil || !disks.IsValidKeyFile(filepath.Base(path), spareContent) {
 			continue // there is no usable copy; if the key is lost too, its server says what to do
 		}
 		present, err := keyfile.Read(path)

@@ -204,4 +204,9 @@ func TestRefusalNamesTheSpareKey(t *testing.T) {
 	if _, err := Start(t.Context(), options); err == nil || strings.Contains(err.Error(), "spare") {
 		t.Errorf("with a damaged spare: got %v, want an error that names no spare", err)
 	}
+
+	// No secret needs the key yet, so removing the file is the way out, and the damaged spare must not block it.
+	if err := errors.Join(os.Remove(file), start(t, options).Close()); err != nil {
+		t.Error(err)
+	}
 }

@@ -190,7 +190,7 @@ func (c keyCopies) paths(disks []*Disk) string {
 // isOtherKey reports whether content, read from the named key file, is a valid key that really differs from key, rather
 // than the same key or a damaged copy of it.
 func isOtherKey(name string, content, key []byte) bool {
-	if !isValidKeyFile(name, content) {
+	if !IsValidKeyFile(name, content) {
 		return false
 	}
 	isSame := checksum(content) == checksum(key) // unlike bytes.Equal, this ignores surrounding white space
@@ -198,8 +198,8 @@ func isOtherKey(name string, content, key []byte) bool {
 	return !isSame && !differsInOneByte(content, key)
 }
 
-// isValidKeyFile reports whether content has the right format for the named key file.
-func isValidKeyFile(name string, content []byte) bool {
+// IsValidKeyFile reports whether content has the right format for the named key file.
+func IsValidKeyFile(name string, content []byte) bool {
 	if name == SSEKey {
 		_, err := sse.ParseKeyring(content)
 		return err == nil

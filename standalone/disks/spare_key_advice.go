@@ -25,7 +25,7 @@ func WithSpareKeyAdvice(err error, folders []string) error {
 			if spareErr != nil || presentErr != nil { // a file that cannot be read may be intact
 				continue
 			}
-			if !isValidKeyFile(name, spare) || keyfile.Keeps(present, spare) {
+			if !IsValidKeyFile(name, spare) || keyfile.Keeps(present, spare) {
 				continue
 			}
 			if len(folders) > 1 {
