@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup"
@@ -36,6 +38,9 @@ const bucketThreads = 16
 // the backup at address, and copies the bucket from there through S3.
 func (r *restoring) restoreBucket(ctx context.Context, address string, repo *backend.Backend,
 	point *backup.Loaded) (err error) {
+	// The temporary folder has the store's keys, so it must also be removed after a hangup or a closed pipe.
+	ctx, stop := surviveLostTerminal(ctx)
+	defer stop()
 	dir, err := os.MkdirTemp("", "ozone-restore-")
 	if err != nil {
 		return err
@@ -60,6 +65,21 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, repo *bac
 	source.URL = temporary.Endpoint()
 
 	return r.copyBucket(ctx, temporary.Client(), source, point)
+}
+
+// surviveLostTerminal keeps SIGHUP and SIGPIPE from killing the process, until stop is called. A hangup ends the
+// context instead, unless the command runs under nohup. A write to a closed pipe only fails.
+func surviveLostTerminal(ctx context.Context) (_ context.Context, stop func()) {
+	ignored := make(chan os.Signal, 1) // a broken connection raises SIGPIPE too, so that signal must end nothing
+	signal.Notify(ignored, syscall.SIGPIPE)
+	if signal.Ignored(syscall.SIGHUP) {
+		return ctx, func() { signal.Stop(ignored) }
+	}
+	ctx, stopWaiting := signal.NotifyContext(ctx, syscall.SIGHUP)
+	return ctx, func() {
+		stopWaiting()
+		signal.Stop(ignored)
+	}
 }
 
 // prepareTemporaryStore restores the metadata and keys of a restore point into dir, for a store whose only purpose is
