@@ -242,7 +242,9 @@ func (b *bucketImport) putWithProgress(body s3client.Body, put func(s3client.Bod
 		b.progress.CopiedBytes.Add(-counted.n.Load())  // a retry counts them again
 		if cause := counted.err.Load(); cause != nil { // why the body was incomplete
 			err = *cause
-			if b.from != nil { // the errors of a folder name their file
+			if b.Restore {
+				err = sourceError(err)
+			} else if b.from != nil { // the errors of a folder name their file
 				err = fmt.Errorf("%s: %w", b.from.URL, err)
 			}
 		}

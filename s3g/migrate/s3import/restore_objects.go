@@ -55,6 +55,7 @@ type objectRestore struct {
 
 	conflicts, failures atomic.Int64 // objects
 	denied              atomic.Bool  // the destination has refused the key for an object
+	backupFailed        atomic.Bool  // the source could not serve an object
 }
 
 // RestoreObjects uploads the current objects of a selection that the destination lacks, with their metadata, tags and
@@ -64,6 +65,7 @@ type objectRestore struct {
 // The error is ErrNoObjects if the selection is empty. It has the code Incomplete if objects differ or could not be
 // restored, each of which has been reported.
 func RestoreObjects(ctx context.Context, options Options, selection Selection, progress *Progress) error {
+	options.Restore = true
 	im, err := newImporter(options, progress)
 	if err != nil {
 		return err
@@ -224,10 +226,16 @@ func (r *objectRestore) describeOriginal(ctx context.Context, stored *client.Obj
 	return original, nil
 }
 
+// errBackup is the cause of every failed read of the source.
+var errBackup = errors.New("it cannot be read from the backup")
+
 // sourceError describes a failed read of the source. The result has no HTTP status, so that it cannot pass for an
 // answer of the destination.
 func sourceError(err error) error {
-	return fmt.Errorf("the backup cannot serve it: %s", s3client.Describe(err))
+	if s3client.Status(err) == http.StatusInternalServerError { // an outage of the repository would be 503
+		return fmt.Errorf("%w: %w", errBackup, s3client.Refusal("its data or its key is damaged or missing"))
+	}
+	return fmt.Errorf("%w: %s", errBackup, s3client.Describe(err))
 }
 
 // reportOutcome reports an object for which restoreObject has returned an error. It returns an error only if the other
@@ -247,6 +255,9 @@ func (r *objectRestore) reportOutcome(ctx context.Context, key string, err error
 	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
 		r.denied.Store(true)
 	}
+	if errors.Is(err, errBackup) {
+		r.backupFailed.Store(true)
+	}
 	r.failures.Add(1)
 	r.report(Difference{Kind: notRestored, Subject: printable(key), Reason: s3client.Describe(err)})
 	return nil
@@ -257,6 +268,10 @@ func (r *objectRestore) verdict() error {
 	var sentences []string
 	if n := r.failures.Load(); n > 0 {
 		sentences = append(sentences, fmt.Sprintf("%s cannot be restored, as listed above", objectsText(n)))
+	}
+	if r.backupFailed.Load() {
+		sentences = append(sentences, `"ozone backup verify" lists the damaged files of a backup, and another restore `+
+			"point may have the objects")
 	}
 	if r.denied.Load() {
 		sentences = append(sentences, fmt.Sprintf("Where access is denied, check the policy of bucket %s, and use the "+

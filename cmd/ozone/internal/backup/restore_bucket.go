@@ -100,6 +100,10 @@ func (r *restoring) prepareTemporaryStore(ctx context.Context, dir string, repo 
 		return fmt.Errorf("the restore point of %s has no objects of bucket %s, because the backup has left the "+
 			"bucket out (mini.backup.exclude)", timeOf(point.Point), r.bucket)
 	}
+	if r.dryRun && result.Lacking > 0 { // a real run finds out which objects need them
+		fmt.Fprintf(r.Err, "Warning: the restore point lacks %d blocks, so some of the listed objects may not come "+
+			"back. \"ozone backup verify\" lists the damaged files.\n", result.Lacking)
+	}
 	return r.addConfiguredKeys(baseOf(point).EncryptionKeys)
 }
 

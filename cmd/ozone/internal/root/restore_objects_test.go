@@ -339,6 +339,26 @@ func TestRestoreNoticesAnUnreadableObject(t *testing.T) {
 	d.wantContent("/rescued/cat", content)
 }
 
+func TestRestoreOfObjectsFromADamagedBackup(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	d := newBadDay(t)
+	d.put("/photos", "")
+	d.put("/photos/cat", "meow")
+	d.put("/photos/empty", "")
+	d.backUp()
+	if err := os.RemoveAll(filepath.Join(d.repository, "packs")); err != nil {
+		t.Fatal(err)
+	}
+
+	wantContains(t, d.restore("--into", "rescued", "--dry-run").err, "Warning: the restore point lacks 1 blocks")
+	r := d.restore("--into", "rescued")
+	r.wantFailure(t, `IMPORT_INCOMPLETE 1 object cannot be restored, as listed above. "ozone backup verify" lists`)
+	wantContains(t, r.out, "not restored cat: it cannot be read from the backup: its data or its key is damaged")
+	d.wantStatus("/rescued/cat", http.StatusNotFound)
+	d.wantContent("/rescued/empty", "")
+}
+
 // customerKey returns the headers of SSE-C.
 func customerKey() []string {
 	key := bytes.Repeat([]byte{7}, 32)
