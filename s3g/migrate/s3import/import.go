@@ -74,6 +74,7 @@ type Progress struct {
 	Counted               atomic.Bool  // whether Total is complete
 	Present, PresentBytes atomic.Int64 // were compared and not copied
 	Copied, CopiedBytes   atomic.Int64
+	RestoredBytes         atomic.Int64 // of RestoreObjects: CopiedBytes without the uploads that have failed
 	Updated               atomic.Int64 // have got other tags or locks
 	Unchecked             atomic.Int64 // copied versions for which the source has no digest
 	InSecondPass          atomic.Bool  // the copying is over, and its result is being checked

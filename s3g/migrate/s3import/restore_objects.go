@@ -190,12 +190,13 @@ func (r *objectRestore) restoreObject(ctx context.Context, key string) error {
 		}
 		if r.DryRun {
 			r.report(Difference{Kind: wouldRestore, Subject: printable(key), Reason: bytesText(original.Size)})
-			r.progress.CopiedBytes.Add(original.Size)
+			r.progress.RestoredBytes.Add(original.Size)
 			r.progress.Copied.Add(1)
 			return nil
 		}
 		err := r.upload(ctx, original, stored.Parts)
 		if err == nil {
+			r.progress.RestoredBytes.Add(original.Size)
 			r.progress.Copied.Add(1)
 			return nil
 		}

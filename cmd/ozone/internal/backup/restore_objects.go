@@ -57,7 +57,7 @@ func (r *restoring) summarizeObjects(progress *s3import.Progress, point backup.P
 	}
 	summary := fmt.Sprintf("%s %s (%s) of %s into bucket %s.", verb,
 		english.Plural(int(progress.Copied.Load()), "object", ""),
-		humanize.IBytes(uint64(progress.CopiedBytes.Load())), timeOf(point), r.into)
+		humanize.IBytes(uint64(progress.RestoredBytes.Load())), timeOf(point), r.into)
 	if present := int(progress.Present.Load()); present > 0 {
 		summary += fmt.Sprintf(" %s there already.", english.Plural(present, "object was", "objects were"))
 	}

@@ -381,11 +381,12 @@ func TestRestoreKeepsWhatIsWrittenMeanwhile(t *testing.T) {
 	d.put("/photos", "")
 	d.put("/photos/whole", "old")
 	d.putParts("/photos/parts", map[int]string{1: "old"})
+	d.put("/photos/quiet", "x")
 	d.backUp()
-	d.delete("/photos/whole", "/photos/parts")
+	d.delete("/photos/whole", "/photos/parts", "/photos/quiet")
 
 	writesFirst := proxyTo(t, d.store.Endpoint(), func(_ http.ResponseWriter, r *http.Request) bool {
-		if completesObject(r) {
+		if completesObject(r) && r.URL.Path != "/photos/quiet" {
 			if resp := d.as("alice").Do(r.Context(), http.MethodPut, r.URL.Path, []byte("new")); !resp.OK() {
 				t.Errorf("the client's PUT: %s", resp)
 			}
@@ -394,6 +395,7 @@ func TestRestoreKeepsWhatIsWrittenMeanwhile(t *testing.T) {
 	})
 	r := d.restore("--prefix", "", "-e", writesFirst)
 	r.wantFailure(t, "IMPORT_INCOMPLETE 2 objects in bucket photos would be replaced")
+	wantContains(t, r.out, "Restored 1 object (1 B)")
 	d.wantContent("/photos/whole", "new")
 	d.wantContent("/photos/parts", "new")
 	wantCount(t, string(d.do(http.MethodGet, "/photos?uploads", "").Body), "<UploadId>", 0)
