@@ -36,9 +36,10 @@ var ErrNoObjects = errors.New("no object has the prefix")
 
 // The kinds of lines that RestoreObjects reports.
 const (
-	wouldRestore = "would restore"
-	differs      = "differs"
-	notRestored  = "not restored"
+	wouldRestore  = "would restore"
+	createdBucket = "created bucket"
+	differs       = "differs"
+	notRestored   = "not restored"
 )
 
 // conflict says how an object at the destination differs from the original.
@@ -154,6 +155,8 @@ func (r *objectRestore) prepareBucket(ctx context.Context) (err error) {
 	}
 	r.existsAtDestination = true
 	r.owner = r.findOwner(ctx)
+	r.report(Difference{Kind: createdBucket, Subject: r.Into,
+		Reason: "it is private, and belongs to " + cmp.Or(r.owner.name, "the user of the key")})
 	return nil
 }
 
@@ -276,7 +279,8 @@ func (r *objectRestore) verdict() error {
 	}
 	if r.denied.Load() {
 		sentences = append(sentences, fmt.Sprintf("Where access is denied, check the policy of bucket %s, and use the "+
-			"key of %s", r.Into, cmp.Or(r.owner.name, "its owner")))
+			"key of %s, or one that may list the bucket, and read and write objects and their tags",
+			r.Into, cmp.Or(r.owner.name, "its owner")))
 	}
 	if n := r.conflicts.Load(); n > 0 {
 		sentences = append(sentences, fmt.Sprintf("%s in bucket %s would be replaced, which a restore never does. "+

@@ -35,7 +35,11 @@ func (r *objectRestore) findOwner(ctx context.Context) bucketOwner {
 	writer, err := r.writerID(ctx)
 	// What root or a user of IAM writes belongs to the owner of the bucket.
 	ownsUploads := writer == ofBucket.Owner.ID || writer == identity.CanonicalID(identity.Account)
-	return bucketOwner{name: ofBucket.Owner.DisplayName, ownsUploads: err == nil && ownsUploads}
+	owner := bucketOwner{name: ofBucket.Owner.DisplayName, ownsUploads: err == nil && ownsUploads}
+	if owner.name == identity.Account {
+		owner.name = "the administrator"
+	}
+	return owner
 }
 
 // writerID returns the canonical id under which the key writes to the destination. S3 tells this id only in the list of

@@ -226,7 +226,9 @@ func TestRestoredObjectsAreLikeTheOriginals(t *testing.T) {
 	for _, bucket := range []string{"photos", "rescued"} {
 		r := d.restore("--prefix", "a/", "--into", bucket)
 		r.wantCode(t, 0)
-		wantMatch(t, r.out, `^Restored 8 objects \(10 MiB\) of 20.* into bucket `+bucket+".\n$")
+		wantMatch(t, r.out, `Restored 8 objects \(10 MiB\) of 20.* into bucket `+bucket+".\n$")
+		saysCreated := strings.HasPrefix(r.out, "created bucket rescued: it is private, and belongs to alice\n")
+		wantEqual(t, "the command says that it has created "+bucket, saysCreated, bucket == "rescued")
 		for path, want := range originals {
 			if got := d.seenByClients("/" + bucket + "/" + path); !maps.Equal(got, want) {
 				t.Errorf("%s/%s:\n got %q\nwant %q", bucket, path, got, want)
