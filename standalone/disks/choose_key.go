@@ -151,7 +151,8 @@ func (c keyCopies) checkNoPartialChange(currentKey []byte) error {
 	}
 	if len(c.removed) > 1 { // a single missing file counts as damage, and is written again
 		return ozerr.New(ozerr.InvalidRequest, "%s were removed, but not %s. Nothing was changed. Copy the file back, "+
-			"or move it off the remaining disks too; then start again", c.paths(c.removed), c.paths(c.current))
+			"creating its folder if necessary, and start again. If your settings now supply this key, move the file "+
+			"off the remaining disks instead", c.paths(c.removed), c.paths(c.current))
 	}
 	return nil
 }
