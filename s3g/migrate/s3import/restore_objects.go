@@ -36,10 +36,11 @@ var ErrNoObjects = errors.New("no object has the prefix")
 
 // The kinds of lines that RestoreObjects reports.
 const (
-	wouldRestore  = "would restore"
-	createdBucket = "created bucket"
-	differs       = "differs"
-	notRestored   = "not restored"
+	wouldRestore   = "would restore"
+	createdBucket  = "created bucket"
+	existingBucket = "existing bucket"
+	differs        = "differs"
+	notRestored    = "not restored"
 )
 
 // conflict says how an object at the destination differs from the original.
@@ -143,6 +144,10 @@ func (r *objectRestore) prepareBucket(ctx context.Context) (err error) {
 	}
 	if r.existsAtDestination {
 		r.owner = r.findOwner(ctx)
+		if r.Into != r.Bucket { // the user may have meant a new bucket
+			r.report(Difference{Kind: existingBucket, Subject: r.Into, Reason: "it belongs to " +
+				cmp.Or(r.owner.name, "an unknown user") + ", and its policy decides who can read the objects"})
+		}
 		versioning, err := r.to.setting(ctx, r.Into, "versioning") // not every key may read this
 		r.mayBeSuspended = err != nil || versioningStatus(versioning) == minio.Suspended
 		return nil

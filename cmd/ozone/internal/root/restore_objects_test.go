@@ -304,6 +304,7 @@ func TestRestoreReplacesNoObject(t *testing.T) {
 
 	d.restore("--prefix", "content", "--into", "rescued").wantCode(t, 0) // the way out
 	d.wantContent("/rescued/content", "old")
+	wantContains(t, d.restore("--prefix", "size", "--into", "rescued").out, "existing bucket rescued: it belongs to alice")
 }
 
 // The metadata of an object still looks right after its bytes are lost.
