@@ -116,7 +116,8 @@ func (r *objectRestore) sameContent(ctx context.Context, original, existing vers
 	}
 	found, err := r.digest(ctx, r.to, existing)
 	if err != nil {
-		return false, cmp.Or[error](r.fatalError(ctx, err), conflict("it cannot be read: "+s3client.Describe(err)))
+		unreadable := conflict("it cannot be read at present: " + s3client.Describe(err))
+		return false, cmp.Or[error](r.fatalError(ctx, err), unreadable)
 	}
 	if original.ETag != "" && original.ETag == existing.ETag {
 		return true, nil

@@ -337,7 +337,7 @@ func TestRestoreNoticesAnUnreadableObject(t *testing.T) {
 
 	r := d.restore("--prefix", "cat")
 	r.wantFailure(t, "IMPORT_INCOMPLETE 1 object in bucket photos would be replaced")
-	wantContains(t, r.out, "differs cat: it cannot be read: ")
+	wantContains(t, r.out, "differs cat: it cannot be read at present: ")
 	d.restore("--prefix", "cat", "--into", "rescued").wantCode(t, 0)
 	d.wantContent("/rescued/cat", content)
 }
