@@ -54,7 +54,7 @@ func TestBackupAndUndoGuides(t *testing.T) {
 		mkdir /mnt/usb
 		ozone mc mb s3/photos s3/cache s3/customers
 		echo 'Hello, world' | ozone mc pipe s3/photos/holiday/hello.txt`)
-	r.followText(chapters(t, "guides/backup.md", "Back up to a disk", "Restore after a total loss"))
+	r.followText(chapters(t, "guides/backup.md", "Back up to a disk", "Restore single files"))
 
 	r.do(`ozone mc admin user add s3 alice alice-password
 		ozone mc admin policy attach s3 readwrite --user alice
@@ -62,6 +62,15 @@ func TestBackupAndUndoGuides(t *testing.T) {
 		MC_HOST_s3=http://alice:alice-password@127.0.0.1:9000 ozone mc rm s3/photos/holiday/hello.txt`)
 	r.follow("guides/undo.md")
 	r.do("ozone mc cat s3/photos/holiday/hello.txt | grep Hello")
+
+	r.do(`echo old | ozone mc pipe s3/photos/2026/cat.jpg
+		ozone backup run /mnt/usb/store1
+		echo new | ozone mc pipe s3/photos/2026/cat.jpg
+		export AWS_ACCESS_KEY_ID=minioadmin AWS_SECRET_ACCESS_KEY=minioadmin
+		restore="ozone backup restore /mnt/usb/store1 --bucket photos --prefix 2026/cat.jpg -e http://127.0.0.1:9000"
+		$restore || $restore --into rescued
+		ozone mc cat s3/rescued/2026/cat.jpg | grep old`)
+	r.followText(chapters(t, "guides/backup.md", "Restore single files", "Restore after a total loss"))
 	r.run(`"15m ago"`, "$before", "10:05", "$before --yes", "purge-history", "purge-history --yes",
 		"ozone sh bucket list", "ozone mc stat s3/photos/holiday/hello.txt; ozone mc rb --force s3/photos; ozone sh bucket list")
 }
