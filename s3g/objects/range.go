@@ -161,7 +161,7 @@ func ifRangeHolds(h http.Header, o *client.Object) bool {
 	if v == "" {
 		return true
 	}
-	if t, err := http.ParseTime(v); err == nil {
+	if t, ok := request.ConditionTime(v); ok {
 		return o.Modified.Truncate(time.Second).Equal(t)
 	}
 	isWeak := strings.HasPrefix(v, "W/") // RFC 9110 allows only strong entity tags here

@@ -9,16 +9,17 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
 // ReadConditions returns the conditions of a GET or, with the prefix X-Amz-Copy-Source-, those on the
-// source of a copy.
+// source of a copy. As RFC 9110 says, an invalid date is ignored. So is an If-Modified-Since in the future.
 func ReadConditions(h http.Header, prefix string, now time.Time) client.Condition {
 	c := client.Condition{IfMatch: Etags(h[prefix+"If-Match"]), IfNoneMatch: Etags(h[prefix+"If-None-Match"])}
-	if t, ok := headerTime(h, prefix+"If-Modified-Since"); ok && !t.After(now) { // a date in the future is ignored
+	if t, ok := ConditionTime(h.Get(prefix + "If-Modified-Since")); ok && !t.After(now) {
 		c.IfModifiedSince = t
 	}
-	if t, ok := headerTime(h, prefix+"If-Unmodified-Since"); ok {
+	if t, ok := ConditionTime(h.Get(prefix + "If-Unmodified-Since")); ok {
 		c.IfUnmodifiedSince = t
 	}
 	return c
@@ -121,13 +122,14 @@ func onlyCondition(r *Request) string {
 	return given[0]
 }
 
-// ConditionTime parses a date in one of the forms of HTTP or XML.
+// ConditionTime parses the date of a condition. It accepts more than HTTP's formats, because clients end dates with UTC
+// or +0000, and a condition that is ignored lets a copy overwrite its target.
 func ConditionTime(v string) (time.Time, bool) {
-	t, err := http.ParseTime(v)
-	if err != nil {
-		t, err = time.Parse(time.RFC3339Nano, v)
+	if v == "" { // most requests have no condition, and each format that fails allocates an error
+		return time.Time{}, false
 	}
-	return epochIfZero(t), err == nil
+	t, ok := sigv4.ParseDate(v)
+	return epochIfZero(t), ok
 }
 
 // epochIfZero returns t, or 1970 for the zero time, which means "no condition" in client.Condition.
@@ -170,19 +172,6 @@ func Unquote(tag string) string {
 
 func matchesAny(tags []string, etag string) bool {
 	return slices.ContainsFunc(tags, func(t string) bool { return t == "*" || t == etag })
-}
-
-// headerTime parses the HTTP date in a conditional header. ok is false if the header is missing or invalid; RFC 9110
-// says to ignore an invalid date.
-func headerTime(header http.Header, name string) (_ time.Time, ok bool) {
-	value := header.Get(name)
-	if value == "" {
-		return time.Time{}, false
-	}
-	date, err := http.ParseTime(value)
-	// Callers put the date into a client.Condition, where Go's zero time means "no condition". Some clients send
-	// exactly that date, January 1 of the year 1, so replace it with 1970.
-	return epochIfZero(date), err == nil
 }
 
 // Quote puts an entity tag in quotes.

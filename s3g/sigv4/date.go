@@ -18,7 +18,7 @@ func requestDate(h http.Header) (time.Time, error) {
 		v = h.Get("Date")
 	}
 	if v != "" {
-		if t, ok := parseDate(v); ok && t.Unix() >= 0 {
+		if t, ok := ParseDate(v); ok && t.Unix() >= 0 {
 			return t.UTC(), nil
 		}
 	}
@@ -34,7 +34,9 @@ var dateFormats = []string{
 	"2006-01-02T15:04:05Z07:00",
 }
 
-func parseDate(v string) (time.Time, bool) {
+// ParseDate parses a date in one of the formats of HTTP or ISO 8601. The day may have one digit, and the time zone may
+// be an offset or a name from RFC 822. A date with any other zone is invalid.
+func ParseDate(v string) (time.Time, bool) {
 	v = numericZone(strings.TrimSpace(v))
 	for _, f := range dateFormats {
 		if t, err := time.Parse(f, v); err == nil {
