@@ -53,12 +53,18 @@ func (t *router) add(route *route) *mux.Route {
 
 // find returns the route that r matches, or the error for a request that matches none.
 func (t *router) find(r *request.Request) (*route, error) {
-	if methods := t.targets[r.Target]; methods != nil {
-		var m mux.RouteMatch
-		if !methods.Match(r.Request, &m) {
-			return nil, s3err.MethodNotAllowed
-		}
+	methods := t.targets[r.Target]
+	var m mux.RouteMatch
+	switch {
+	case methods != nil && methods.Match(r.Request, &m):
 		return t.routes[m.Route], nil
+	case r.Target.Level == request.Service:
+		// The bucket is probably in the host name, as in PUT / or GET /?list-type=2. It is not taken from there,
+		// because a name such as storage.localhost may as well be that of the store.
+		return nil, s3err.MethodNotAllowed.With("The path names no bucket. If the bucket is in the host name, " +
+			"turn on path-style addressing in the client, or set ozone.s3g.domain.name on the server.")
+	case methods != nil:
+		return nil, s3err.MethodNotAllowed
 	}
 	// No route has this target, with any method.
 	sub := r.Target.Sub

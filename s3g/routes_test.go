@@ -141,6 +141,36 @@ func TestBucketNamedMinIO(t *testing.T) {
 	}
 }
 
+// A client that puts the bucket into the host name learns what to change.
+func TestPathWithoutBucket(t *testing.T) {
+	g := stub(t, down{})
+	for _, tc := range []struct {
+		method, path string
+		status       int
+		advises      bool
+	}{
+		{"GET", "/?list-type=2", 405, true},
+		{"GET", "/?location", 405, true},
+		{"PUT", "/", 405, true},
+		{"DELETE", "/", 405, true},
+		{"POST", "/?delete", 405, true},
+		{"GET", "/", 200, false},
+		{"PATCH", "/bucket", 405, false},
+		{"GET", "/bucket?uploadId=1", 501, false},
+	} {
+		w := httptest.NewRecorder()
+		g.ServeHTTP(w, httptest.NewRequest(tc.method, "http://uploads.localhost"+tc.path, nil))
+		if w.Code != tc.status {
+			t.Errorf("%s %s: status = %d, want %d", tc.method, tc.path, w.Code, tc.status)
+		}
+		for _, advice := range []string{"path-style addressing", "ozone.s3g.domain.name"} {
+			if got := strings.Contains(w.Body.String(), advice); got != tc.advises {
+				t.Errorf("%s %s: names %s = %v, want %v: %s", tc.method, tc.path, advice, got, tc.advises, w.Body)
+			}
+		}
+	}
+}
+
 // A write with an unknown query parameter never reaches a handler, and a request with a
 // sub-resource never reaches a handler without one.
 func TestRoutesDoNotFallThrough(t *testing.T) {
