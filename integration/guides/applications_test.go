@@ -71,7 +71,7 @@ func install(t *testing.T, app application) *applicationSite {
 	s.operator.Says("aws --endpoint-url " + s.endpoint + " s3 mb s3://" + app.name)
 
 	settings := strings.NewReplacer(
-		"localhost:9000", strings.TrimPrefix(s.endpoint, "http://"), "port=9000", fmt.Sprint("port=", httpsPort),
+		"127.0.0.1:9000", strings.TrimPrefix(s.endpoint, "http://"), "port=9000", fmt.Sprint("port=", httpsPort),
 		"admin", "app", "secret-password", secret, "/backups", "/"+app.name,
 		"/etc/ozone/certs", dir, "/var/lib/app", dir,
 		"/var/lib/postgresql/15/main", filepath.Join(dir, "database"),

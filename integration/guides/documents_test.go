@@ -16,7 +16,7 @@ import (
 // administrator uses a store in secure mode as some pages expect it. Old versions of the AWS CLI ignore
 // AWS_ENDPOINT_URL.
 const administrator = `
-export AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY=secret-password AWS_DEFAULT_REGION=us-east-1 AWS_ENDPOINT_URL=http://localhost:9000
+export AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY=secret-password AWS_DEFAULT_REGION=us-east-1 AWS_ENDPOINT_URL=http://127.0.0.1:9000
 aws() { command aws --endpoint-url $AWS_ENDPOINT_URL "$@"; }
 `
 
@@ -49,8 +49,8 @@ func TestDocuments(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(conf, "ozone-site.xml"), []byte(site), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			script := strings.NewReplacer("$PWD/bin", bin, "http://localhost:9878", store.Endpoint(),
-				"http://localhost:9000", store.Endpoint(),
+			script := strings.NewReplacer("$PWD/bin", bin, "http://127.0.0.1:9878", store.Endpoint(),
+				"http://127.0.0.1:9000", store.Endpoint(),
 				".localhost:9878", ".localhost"+strings.TrimPrefix(store.Endpoint(), "http://127.0.0.1"),
 				"ofs://localhost/", "ofs://"+store.OMAddress()+"/").Replace("set -eux\n" + before + commands + after)
 			cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
