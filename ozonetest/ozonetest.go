@@ -75,7 +75,7 @@ const (
 
 // Fixture stands for the settings of "ozone local run --fixture", with which common mistakes fail as they do on AWS.
 // Requests must be signed with AccessKey and SecretKey, new buckets refuse ACLs, pages need a CORS rule, and aws:kms
-// is accepted without a key id. Set overrides each setting.
+// is accepted without a key id. Set overrides each setting. With Log, the test's log says why a request was denied.
 func Fixture() Option {
 	return Option{func(t testing.TB, o *standalone.Options) {
 		if err := o.Conf.SetDefaults(standalone.FixtureSettings()); err != nil {

@@ -31,6 +31,9 @@ type Config struct {
 	Authorities *x509.CertPool // that may sign the certificate of the webhook; nil: the system's
 }
 
+// Discards reports whether nobody can read the records, because they go only to /dev/null.
+func (c Config) Discards() bool { return c.File == os.DevNull && c.WebhookURL == "" }
+
 const (
 	maxQueued   = 10_000  // records that wait for the webhook
 	maxBatch    = 1 << 20 // bytes after which a request to the webhook gets no further record

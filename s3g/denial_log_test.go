@@ -1,0 +1,120 @@
+package s3g_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+// At level info, the reason of each denial is in one line: of the audit log if that has it, or else of the request.
+func TestDenialsAreLogged(t *testing.T) {
+	for name, tc := range map[string]struct {
+		level            zerolog.Level
+		hasAuditLog      bool
+		audited, skipped string // the messages for requests that an audit log records, and for those that it skips
+	}{
+		"fixture":        {zerolog.InfoLevel, false, "request", "request"},
+		"quiet fixture":  {zerolog.ErrorLevel, false, "", ""},
+		"with audit log": {zerolog.InfoLevel, true, "audit", "request"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			settings := standalone.FixtureSettings()
+			if tc.hasAuditLog {
+				delete(settings, "mini.s3g.audit.file")
+			}
+			log, denials := logOfDenials(t, settings, tc.level)
+			if tc.level == zerolog.ErrorLevel && log != "" {
+				t.Errorf("got the log %s, want none", log)
+			}
+			for _, d := range denials {
+				want := tc.audited
+				if d.skipsAudit {
+					want = tc.skipped
+				}
+				if got := messagesWith(t, log, d.id, d.reason); got != want {
+					t.Errorf("%s: got the lines %q, want %q:\n%s", d.reason, got, want, log)
+				}
+			}
+		})
+	}
+}
+
+type denial struct {
+	id, reason string
+	skipsAudit bool
+}
+
+// logOfDenials starts a store, sends it requests that it denies, and returns the whole log.
+func logOfDenials(t *testing.T, settings map[string]string, level zerolog.Level) (string, []denial) {
+	var log syncBuffer
+	options := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default(), Log: zerolog.New(&log).Level(level)}
+	if err := options.Conf.SetDefaults(settings); err != nil {
+		t.Fatal(err)
+	}
+	store, err := standalone.Start(t.Context(), options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	root := s3raw.SignAs(standalone.FixtureAccessKey, standalone.FixtureSecretKey)
+	s3 := s3raw.New(store.Endpoint())
+	s3.Sign = root
+	s3.MustPut(t, "/bucket", nil)
+	policy := `{"Statement":[{"Sid":"Frozen","Effect":"Deny","Principal":"*",` +
+		`"Action":["s3:PutObject","s3:DeleteObject"],"Resource":"arn:aws:s3:::bucket/*"}]}`
+	if err := s3.Do(t.Context(), "PUT", "/bucket?policy", []byte(policy)).Expect(204); err != nil {
+		t.Error(err)
+	}
+
+	const deletion = "<Delete><Object><Key>key</Key></Object></Delete>"
+	digest := []string{"Content-MD5", contentMD5(deletion)}
+	preflight := []string{"Origin", "http://example.com", "Access-Control-Request-Method", "PUT"}
+	var denials []denial
+	for _, r := range []struct {
+		sign               s3raw.Signer
+		method, path, body string
+		header             []string
+		reason             string
+	}{
+		{s3raw.SignAs(standalone.FixtureAccessKey, "wrong"), "GET", "/bucket", "", nil, "SignatureDoesNotMatch"},
+		{s3raw.SignAs("misplaced-secret", "any"), "GET", "/bucket", "", nil, "InvalidAccessKeyId"},
+		{nil, "GET", "/bucket", "", nil, "grants READ"},
+		{root, "PUT", "/bucket/key", "", nil, "Frozen"},
+		{root, "POST", "/bucket?delete", deletion, digest, "Frozen"}, // the status is 200
+		{nil, "OPTIONS", "/bucket/key", "", preflight, "CORS"},
+	} {
+		s3.Sign = r.sign
+		id := s3.Do(t.Context(), r.method, r.path, []byte(r.body), r.header...).Header.Get("X-Amz-Request-Id")
+		denials = append(denials, denial{id: id, reason: r.reason, skipsAudit: r.method == "OPTIONS"})
+	}
+	if err := store.Close(); err != nil { // waits for the requests, whose lines follow their responses
+		t.Fatal(err)
+	}
+	if strings.Contains(log.String(), "misplaced-secret") {
+		t.Errorf("the log shows an unknown access key:\n%s", log.String())
+	}
+	return log.String(), denials
+}
+
+// messagesWith returns the messages of the log's lines that give this reason for the request with this id.
+func messagesWith(t *testing.T, log, id, reason string) string {
+	var messages []string
+	for text := range strings.Lines(log) {
+		var line struct {
+			ID                     string `json:"request_id"`
+			Message, Error, Reason string
+		}
+		if err := json.Unmarshal([]byte(text), &line); err != nil {
+			t.Fatal(err)
+		}
+		if line.ID == id && strings.Contains(line.Error+line.Reason, reason) {
+			messages = append(messages, line.Message)
+		}
+	}
+	return strings.Join(messages, " ")
+}
