@@ -48,6 +48,20 @@ The [unstable settings](#unstable-settings) at the end are for tuning and tests.
 | use [HTTPS](../guides/https.md) | ` + "`mini.s3g.tls.cert.file` and `mini.s3g.tls.key.file`" + ` |
 | accept host names such as bucket1.s3.example.com | ` + "`ozone.s3g.domain.name=s3.example.com`" + ` |
 | use a [reverse proxy](../guides/proxies.md) | ` + "`mini.s3g.proxies.trusted`" + ` |
+
+## Other environment variables
+Some keys also have a variable with a short name, which the tables below give. These variables have no key:
+
+| variable | effect |
+|---|---|
+| ` + "`OZONE_ADMIN_KEY`" + ` | the shared secret of [a cluster](../tutorials/cluster.md) of ` + "`ozone server`" + ` |
+| ` + "`OTEL_EXPORTER_OTLP_ENDPOINT`, `…_HEADERS`, `…_TIMEOUT`, `…_PROTOCOL`" + ` | the collector of [traces](../guides/monitoring.md#traces-and-profiles). The protocol must be ` + "`http/protobuf`" + `. Names such as ` + "`OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`" + ` win |
+| ` + "`OTEL_SDK_DISABLED=true`, `OTEL_TRACES_EXPORTER=none`" + ` | either turns traces off |
+| ` + "`GOMAXPROCS`, `GOMEMLIMIT`" + ` | Go's limits for threads and memory, in place of those that a server chooses |
+| ` + "`AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_SESSION_TOKEN`" + ` | the keys for the bucket of a [backup](../guides/backup.md) whose address has none |
+| ` + "`HTTP_PROXY`, `HTTPS_PROXY`, `NO_PROXY`" + ` | the proxy for requests to other S3 stores, as in replication |
+| ` + "`HOME`" + ` | the folder that holds ` + "`.ozone`" + ` and ` + "`.minio/certs`" + ` |
+| ` + "`HADOOP_USER_NAME`, `USER`" + ` | the user of commands such as ` + "`ozone sh`" + `. The first overrides the login name, and the second stands in for a missing one |
 `
 
 // sections are the sections of the page with the prefixes of their keys. A key is in the first section
