@@ -19,7 +19,8 @@ func CheckKey(key string) error {
 			WithField("MaxSizeAllowed", strconv.Itoa(MaxKeyBytes))
 	}
 	if !ValidText(key) {
-		return s3err.InvalidURI
+		return s3err.InvalidURI.With("A key must be valid UTF-8 without control characters (except tab, LF and CR), " +
+			"U+FFFE and U+FFFF, because the XML of a listing cannot contain them.")
 	}
 	return nil
 }
