@@ -1,7 +1,6 @@
 package local
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -32,7 +31,7 @@ func setFixtureFlags(flags *pflag.FlagSet) error {
 
 // printVariables prints one line of JSON: the environment variables that lead AWS's SDKs to the store.
 func printVariables(w io.Writer, endpoint string, c *conf.Config) {
-	region := cmp.Or(c.String("mini.s3g.region"), "us-east-1")
+	region := regionOf(c)
 	line, _ := json.Marshal(map[string]string{ // strings always encode
 		"AWS_ENDPOINT_URL":      endpoint, // for STS and IAM
 		"AWS_ENDPOINT_URL_S3":   endpoint,

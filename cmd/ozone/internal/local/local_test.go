@@ -75,7 +75,7 @@ func TestPrintReady(t *testing.T) {
 	}
 	defer c.Close()
 	var out strings.Builder
-	printReady(&out, c, true, time.Second)
+	printReady(&out, c, true, "us-east-1", time.Second)
 	for _, line := range []string{"S3 endpoint   " + c.Endpoint(), "web console   " + c.Endpoint(), "om            " + c.OMAddress()} {
 		if !strings.Contains(out.String(), "  "+line+"\n") {
 			t.Errorf("%q is missing:\n%s", line, out.String())

@@ -1,19 +1,23 @@
 package local
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // printReady prints the addresses of the cluster and commands to try.
-func printReady(w io.Writer, c *standalone.Cluster, ephemeral bool, took time.Duration) {
+func printReady(w io.Writer, c *standalone.Cluster, ephemeral bool, region string, took time.Duration) {
 	endpoint := cli.ForPeople(c.Endpoint())
 	om := cli.ForPeople(c.OMAddress())
 	data := strings.Join(c.Folders(), " ")
@@ -38,44 +42,51 @@ func printReady(w io.Writer, c *standalone.Cluster, ephemeral bool, took time.Du
   datanodes     %d, replication %d
 `, data, c.Datanodes(), c.Replication())
 	if c.Secure() {
-		printSecure(w, c.AdminKeyFile(), endpoint, om)
+		printSecure(w, c.AdminKeyFile(), endpoint, om, region)
 	} else {
-		printOpen(w, endpoint, om)
+		printOpen(w, endpoint, om, region)
 	}
 	fmt.Fprint(w, "\nCtrl-C stops it.\n")
 }
 
-func printOpen(w io.Writer, endpoint, om string) {
+func printOpen(w io.Writer, endpoint, om, region string) {
 	fmt.Fprintf(w, `
 OPEN MODE: authentication is off. Anyone who can connect to these ports can read and
 delete everything.
 
 Try in another terminal:
 
-  export AWS_ACCESS_KEY_ID=thisisakey AWS_SECRET_ACCESS_KEY=any AWS_DEFAULT_REGION=us-east-1
+  export AWS_ACCESS_KEY_ID=thisisakey AWS_SECRET_ACCESS_KEY=any AWS_DEFAULT_REGION=%s
   aws --endpoint-url %s s3 mb s3://bucket1
   %s
-`, endpoint, shellHint(om, program()+" sh bucket path bucket1"))
+`, region, endpoint, shellHint(om, program()+" sh bucket path bucket1"))
 }
 
 // printSecure prints how to create a user, which every request needs.
-func printSecure(w io.Writer, keyFile, endpoint, om string) {
+func printSecure(w io.Writer, keyFile, endpoint, om, region string) {
+	// A user's secret is shown only once, and a bucket may have another owner. So each start suggests a new name.
+	name := fmt.Sprintf("demo%04d", rand.IntN(10_000))
 	fmt.Fprintf(w, `  admin key     %s
 
 SECURE MODE: requests must be signed by a user. Create one in another terminal:
 
   eval "$(%s)"
-  export AWS_DEFAULT_REGION=us-east-1
-  aws --endpoint-url %s s3 mb s3://bucket1
-`, keyFile, shellHint(om, program()+" s3 getsecret -u alice -e"), endpoint)
+  export AWS_DEFAULT_REGION=%s
+  aws --endpoint-url %s s3 mb s3://%s
+`, keyFile, shellHint(om, program()+" s3 getsecret -u "+name+" -e"), region, endpoint, name)
 }
 
-// program returns the name under which another terminal finds this program. "make run" does not put it into PATH.
+// regionOf returns the region for which clients sign their requests.
+func regionOf(c *conf.Config) string { return cmp.Or(c.String("mini.s3g.region"), "us-east-1") }
+
+// program returns the word with which a shell in any folder starts this program. "make run" does not put the program
+// into PATH.
 func program() string {
-	if os.Args[0] == "bin/ozone" {
-		return os.Args[0]
+	path := os.Args[0]
+	if absolute, err := filepath.Abs(path); err == nil && strings.Contains(path, "/") {
+		path = absolute
 	}
-	return "ozone"
+	return cli.ShellWord(path)
 }
 
 // shellHint adds --om to command unless om uses the default port.
