@@ -18,7 +18,7 @@ const timeFormat = "2006-01-02T15:04:05.000Z07:00"
 // NewLogger returns a logger that writes to w: readable lines if w is a terminal, else JSON.
 func NewLogger(w io.Writer, program string, level zerolog.Level) zerolog.Logger {
 	if IsTerminal(w) {
-		w = zerolog.ConsoleWriter{Out: w, TimeFormat: "15:04:05.000"}
+		w = newConsole(w)
 	}
 	return NewJSONLogger(w, program, level)
 }
