@@ -80,6 +80,18 @@ func newNewcomer(t *testing.T) *newcomer {
 	t.Parallel()
 	testenv.Need(t, "docker", "docker-compose", "aws")
 	harness.ChangesInterfaces(t)
+	n := newNewcomerWithoutDocker(t)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(n.shell("cat ~/run.log || true; cd compose/ozones3 && docker-compose logs --tail 20"))
+		}
+		n.shell("fusermount3 -uz ~/bucket1 || true")
+		n.shell("cd compose/ozones3 && docker-compose down --volumes --rmi all --timeout 5")
+	})
+	return n
+}
+
+func newNewcomerWithoutDocker(t *testing.T) *newcomer {
 	ports := harness.Ports(t, 2)
 	name := "readme-" + strings.ToLower(rand.Text()[:8])
 	n := &newcomer{t: t, clone: t.TempDir(), home: t.TempDir(), s3Port: ports[0]}
@@ -96,13 +108,6 @@ func newNewcomer(t *testing.T) *newcomer {
 	source, err := filepath.Abs("../..")
 	check(t, err)
 	n.shell("(cd " + source + " && git ls-files -z --cached --others --exclude-standard | tar -c --null -T -) | tar -x")
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(n.shell("cat ~/run.log || true; cd compose/ozones3 && docker-compose logs --tail 20"))
-		}
-		n.shell("fusermount3 -uz ~/bucket1 || true")
-		n.shell("cd compose/ozones3 && docker-compose down --volumes --rmi all --timeout 5")
-	})
 	return n
 }
 
