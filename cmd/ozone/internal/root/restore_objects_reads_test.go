@@ -33,7 +33,8 @@ func (d *badDay) useCountedRepository() *downloads {
 		if r.Method != http.MethodGet {
 			return true
 		}
-		resp := s3raw.New(vault.Endpoint()).Do(r.Context(), r.Method, r.URL.RequestURI(), nil, "Range", r.Header.Get("Range"))
+		resp := s3raw.New(vault.Endpoint()).Do(r.Context(), r.Method, r.URL.RequestURI(), nil,
+			"Range", r.Header.Get("Range"))
 		counted.mu.Lock()
 		counted.bytes[r.URL.Path] += len(resp.Body)
 		counted.mu.Unlock()

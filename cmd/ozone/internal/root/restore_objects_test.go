@@ -160,7 +160,9 @@ func proxyTo(t testing.TB, endpoint string, before func(http.ResponseWriter, *ht
 		t.Fatal(err)
 	}
 	forward := httputil.NewSingleHostReverseProxy(target)
-	forward.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
+	forward.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) {
+		w.WriteHeader(http.StatusBadGateway)
+	}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if before(w, r) {
 			forward.ServeHTTP(w, r)
@@ -178,7 +180,8 @@ func (d *badDay) seenByClients(path string) map[string]string {
 	d.t.Helper()
 	resp := d.do(http.MethodGet, path, "", "X-Amz-Checksum-Mode", "ENABLED")
 	seen := map[string]string{
-		"content": fmt.Sprintf("%x", md5.Sum(resp.Body)), "tags": string(d.do(http.MethodGet, path+"?tagging", "").Body),
+		"content": fmt.Sprintf("%x", md5.Sum(resp.Body)),
+		"tags":    string(d.do(http.MethodGet, path+"?tagging", "").Body),
 	}
 	for _, name := range []string{"Date", "Last-Modified", "X-Amz-Request-Id", "X-Amz-Id-2", "X-Amz-Version-Id"} {
 		resp.Header.Del(name)
@@ -210,7 +213,9 @@ func TestRestoredObjectsAreLikeTheOriginals(t *testing.T) {
 	d.put("/photos/a/sse-kms", "secret", sseHeader, "aws:kms", sseHeader+"-Context", "eyJhIjoiYiJ9")
 	d.putParts("/photos/a/parts", map[int]string{1: fullPart(), 2: "end"}, sseHeader, "AES256", "X-Amz-Tagging", "a=b")
 	d.putParts("/photos/a/composite", map[int]string{2: fullPart(), 7: "end"}, "X-Amz-Checksum-Algorithm", "SHA256")
-	paths := []string{"a/described", "a/", "a/../b%20%2B%3F%25%0A%C3%A9//", "a/sse-s3", "a/sse-kms", "a/parts", "a/composite"}
+	paths := []string{
+		"a/described", "a/", "a/../b%20%2B%3F%25%0A%C3%A9//", "a/sse-s3", "a/sse-kms", "a/parts", "a/composite",
+	}
 	d.put("/photos/a/deleted-before", "gone")
 	d.delete("/photos/a/deleted-before")
 	d.put("/photos/beside", "not asked for")
@@ -282,8 +287,9 @@ func TestRestoreReplacesNoObject(t *testing.T) {
 		"differs hidden: versioning is suspended", "not restored customer: it is encrypted with SSE-C",
 		" 1 object was there already.\n",
 	}
-	const verdict = "IMPORT_INCOMPLETE 1 object cannot be restored, as listed above. 7 objects in bucket photos would be " +
-		"replaced, which a restore never does. To get the old content, name another bucket with --into"
+	const verdict = "IMPORT_INCOMPLETE 1 object cannot be restored, as listed above. " +
+		"7 objects in bucket photos would be replaced, which a restore never does. " +
+		"To get the old content, name another bucket with --into"
 	dry := d.restore("--prefix", "", "--dry-run")
 	dry.wantFailure(t, verdict)
 	wantContains(t, dry.out, "would restore lost: 3 B\n")
@@ -304,7 +310,8 @@ func TestRestoreReplacesNoObject(t *testing.T) {
 
 	d.restore("--prefix", "content", "--into", "rescued").wantCode(t, 0) // the way out
 	d.wantContent("/rescued/content", "old")
-	wantContains(t, d.restore("--prefix", "size", "--into", "rescued").out, "existing bucket rescued: it belongs to alice")
+	r = d.restore("--prefix", "size", "--into", "rescued")
+	wantContains(t, r.out, "existing bucket rescued: it belongs to alice")
 }
 
 // The metadata of an object still looks right after its bytes are lost.
@@ -367,7 +374,8 @@ func customerKey() []string {
 	key := bytes.Repeat([]byte{7}, 32)
 	sum := md5.Sum(key)
 	return []string{
-		sseHeader + "-Customer-Algorithm", "AES256", sseHeader + "-Customer-Key", base64.StdEncoding.EncodeToString(key),
+		sseHeader + "-Customer-Algorithm", "AES256",
+		sseHeader + "-Customer-Key", base64.StdEncoding.EncodeToString(key),
 		sseHeader + "-Customer-Key-Md5", base64.StdEncoding.EncodeToString(sum[:]),
 	}
 }
@@ -478,7 +486,11 @@ func TestRestoreOfObjectsRefuses(t *testing.T) {
 func secureBadDay(t *testing.T) *badDay {
 	d := newBadDay(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", "root"),
 		ozonetest.Set("mini.s3g.root.secret.key", rootSecret))
-	d.secrets = map[string]string{"root": rootSecret, "alice": d.store.Secret(t, "alice"), "bob": d.store.Secret(t, "bob")}
+	d.secrets = map[string]string{
+		"root":  rootSecret,
+		"alice": d.store.Secret(t, "alice"),
+		"bob":   d.store.Secret(t, "bob"),
+	}
 	return d
 }
 
@@ -528,7 +540,8 @@ func TestRestoreOfObjectsCopiesNoSetting(t *testing.T) {
 	d := secureBadDay(t)
 	settingsOf := func(bucket string) map[string]string {
 		settings := map[string]string{}
-		for _, name := range []string{"acl", "policy", "object-lock", "versioning", "lifecycle", "encryption", "tagging"} {
+		names := []string{"acl", "policy", "object-lock", "versioning", "lifecycle", "encryption", "tagging"}
+		for _, name := range names {
 			if resp := d.as("alice").Do(t.Context(), http.MethodGet, "/"+bucket+"?"+name, nil); resp.OK() {
 				settings[name] = string(resp.Body)
 			}
@@ -545,7 +558,8 @@ func TestRestoreOfObjectsCopiesNoSetting(t *testing.T) {
 	d.delete("/photos/cat", "/photos?policy")
 	d.put("/fresh", "")
 
-	for bucket, want := range map[string]map[string]string{"photos": settingsOf("photos"), "rescued": settingsOf("fresh")} {
+	wantSettings := map[string]map[string]string{"photos": settingsOf("photos"), "rescued": settingsOf("fresh")}
+	for bucket, want := range wantSettings {
 		r := d.restore("--into", bucket)
 		r.wantCode(t, 0)
 		wantEqual(t, "the note", r.err, "Note: the old retention and legal holds of the objects are not restored.\n")
