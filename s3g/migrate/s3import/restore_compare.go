@@ -26,7 +26,7 @@ func (r *objectRestore) compareWithExisting(ctx context.Context, original versio
 	existing := version{Bucket: r.Into, Key: original.Key}
 	header, err := r.lookUp(ctx, existing)
 	if s3client.Status(err) == http.StatusNotFound {
-		if r.mayBeSuspended && header.Get("X-Amz-Delete-Marker") == "true" {
+		if header.Get("X-Amz-Delete-Marker") == "true" && r.mayBeSuspended(ctx) {
 			return false, r.checkNoNullVersion(ctx, existing)
 		}
 		return false, nil
@@ -62,6 +62,13 @@ func (r *objectRestore) lookUp(ctx context.Context, v version) (header http.Head
 		return header, conflict("it is now encrypted with SSE-C")
 	}
 	return header, err
+}
+
+// mayBeSuspended reports whether the versioning of the destination's bucket is suspended or unknown. It asks each time,
+// because the owner can suspend it during a restore.
+func (r *objectRestore) mayBeSuspended(ctx context.Context) bool {
+	versioning, err := r.to.setting(ctx, r.Into, "versioning") // not every key may read this
+	return err != nil || versioningStatus(versioning) == minio.Suspended
 }
 
 // checkNoNullVersion returns a conflict if a deleted object still has a version with the id "null". While versioning is

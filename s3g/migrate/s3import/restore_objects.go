@@ -52,8 +52,7 @@ func (c conflict) Error() string { return string(c) }
 type objectRestore struct {
 	*bucketImport
 	Selection
-	owner          bucketOwner
-	mayBeSuspended bool // the versioning of the destination's bucket
+	owner bucketOwner
 
 	conflicts, failures atomic.Int64 // objects
 	denied              atomic.Bool  // the destination has refused the key for an object
@@ -136,7 +135,7 @@ func (r *objectRestore) eachOriginal(ctx context.Context, visit func(client.Obje
 	}
 }
 
-// prepareBucket creates the destination's bucket if it is missing, and finds out what uploads to it must consider.
+// prepareBucket creates the destination's bucket if it is missing, and finds out who owns it.
 func (r *objectRestore) prepareBucket(ctx context.Context) (err error) {
 	// Creating one's own bucket again would reset its ACL, so ask first.
 	if r.existsAtDestination, err = r.to.Core.BucketExists(ctx, r.Into); err != nil {
@@ -148,8 +147,6 @@ func (r *objectRestore) prepareBucket(ctx context.Context) (err error) {
 			r.report(Difference{Kind: existingBucket, Subject: r.Into, Reason: "it belongs to " +
 				cmp.Or(r.owner.name, "an unknown user") + ", and its policy decides who can read the objects"})
 		}
-		versioning, err := r.to.setting(ctx, r.Into, "versioning") // not every key may read this
-		r.mayBeSuspended = err != nil || versioningStatus(versioning) == minio.Suspended
 		return nil
 	}
 	if r.DryRun {

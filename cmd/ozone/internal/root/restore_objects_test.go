@@ -412,6 +412,37 @@ func TestRestoreKeepsWhatIsWrittenMeanwhile(t *testing.T) {
 	wantCount(t, string(d.do(http.MethodGet, "/photos?uploads", "").Body), "<UploadId>", 0)
 }
 
+// While versioning is suspended, an upload replaces the version "null", even behind a delete marker.
+func TestRestoreNoticesThatVersioningIsSuspendedMeanwhile(t *testing.T) {
+	t.Parallel()
+	d := newBadDay(t)
+	d.put("/photos", "")
+	d.put("/photos/hidden", "old")
+	d.backUp()
+	d.put("/photos/hidden", "newer")
+	d.setVersioning("Enabled")
+	d.delete("/photos/hidden")
+
+	suspends := proxyTo(t, d.store.Endpoint(), func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/photos/hidden" {
+			suspended := []byte("<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>")
+			if resp := d.as("alice").Do(r.Context(), http.MethodPut, "/photos?versioning", suspended); !resp.OK() {
+				t.Errorf("the owner's PUT: %s", resp)
+			}
+		}
+		return true
+	})
+	r := d.restore("--prefix", "", "-e", suspends)
+	d.wantContent("/photos/hidden?versionId=null", "newer")
+	r.wantFailure(t, "IMPORT_INCOMPLETE 1 object in bucket photos would be replaced")
+	wantContains(t, r.out, "differs hidden: versioning is suspended")
+
+	d.setVersioning("Enabled")
+	d.restore("--prefix", "").wantCode(t, 0)
+	d.wantContent("/photos/hidden", "old")
+	d.wantContent("/photos/hidden?versionId=null", "newer")
+}
+
 func TestInterruptedRestoreIsRepeated(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
