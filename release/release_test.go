@@ -5,8 +5,11 @@ package release
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,6 +61,60 @@ func TestUnits(t *testing.T) {
 		t.Error(err)
 	} else if warnings := c.Warnings(); len(warnings) > 0 {
 		t.Errorf("got the warnings %q, want none", warnings)
+	}
+}
+
+// packAndUnpack runs release/dist on a copy of the repository in $1, and unpacks the archive and the package. Empty
+// files take the place of the programs, which would take minutes to compile.
+const packAndUnpack = `set -e
+cp -r LICENSE CHANGELOG.md compose docs release "$1"
+cd "$1"
+git init -q . && git -c user.name=a -c user.email=a@example.com commit -q --allow-empty -m a
+mkdir programs archive
+echo '#!/bin/sh' >release/tool
+cat >programs/go <<'END'
+#!/bin/sh
+case $5 in # the file or folder after -o
+*/cli) printf '#!/bin/sh\n[ $1 != man ] || touch $2/ozone.1\n' >$5 && chmod +x $5 ;;
+*/bin/) cd $5 && touch om datanode s3g ozone ;;
+esac
+END
+chmod +x programs/go
+PATH=$PWD/programs:$PATH VERSION=v1.0.0 LDFLAGS=-s PLATFORMS=linux/amd64 release/dist
+tar -xf dist/*.tar.gz --directory archive --strip-components=1
+dpkg-deb --extract dist/*.deb package`
+
+// TestCitedPagesAreShipped checks that the archive and the package have each page that a message, a script or a comment
+// cites, and the pages and images to which the documentation links.
+func TestCitedPagesAreShipped(t *testing.T) {
+	testenv.Medium(t)
+	testenv.Need(t, "dpkg-deb")
+	run := func(name string, args ...string) string {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), name, args...)
+		cmd.Dir = ".."
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", name, err, out)
+		}
+		return string(out)
+	}
+	root := t.TempDir()
+	run("sh", "-c", packAndUnpack, "sh", root)
+
+	wanted := strings.Fields(run("git", "grep", "-IhoE", `docs/[A-Za-z0-9/_-]+\.md`))
+	if len(wanted) < 100 {
+		t.Fatalf("got %d citations, want at least 100", len(wanted))
+	}
+	wanted = append(wanted, strings.Fields(run("git", "ls-files", "docs", "compose/monitoring"))...)
+	wanted = append(wanted, "CHANGELOG.md", "compose/README.md")
+	slices.Sort(wanted)
+	for _, name := range slices.Compact(wanted) {
+		for _, folder := range []string{"archive", "package/usr/share/doc/mini-ozone"} {
+			if _, err := os.Stat(filepath.Join(root, folder, name)); err != nil {
+				t.Errorf("%s lacks %s", folder, name)
+			}
+		}
 	}
 }
 

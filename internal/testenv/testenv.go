@@ -51,6 +51,7 @@ func tools() []tool {
 		{name: "prometheus", deb: "prometheus"},
 		{name: "docker", deb: "docker.io", probe: []string{"docker", "info"}},
 		{name: "docker-compose", deb: "docker-compose"},
+		{name: "dpkg-deb", deb: "dpkg"},
 		{name: "nats-server", deb: "nats-server", onlyLong: true},
 		// The rabbitmq-server in PATH is a wrapper for the system's service, which tests must not use.
 		{name: "rabbitmq-server", deb: "rabbitmq-server", probe: []string{"test", "-x", RabbitMQ}, onlyLong: true},

@@ -43,6 +43,10 @@ Manage the store:
 
 For a store that requires sign-in, on one or more disks, see "ozone server --help".
 
+Messages cite pages in the folder "docs". It is part of the source code and of the archive of a
+release, and the Debian package installs it in /usr/share/doc/mini-ozone. The container image
+lacks it, so use the archive or the source code of the same version.
+
 Every command connects to the metadata server at the configured address (ozone.om.address), or
 else to the store that runs on this machine, or else to localhost:9862. The exit code is 0 for
 success, 2 for wrong usage, and 255 for a command that failed; then stderr has one line, "CODE
