@@ -24,9 +24,9 @@ var (
 	serialProfiles = flag.String("serial.profiles", "", "folder in which BenchmarkSerialTime leaves its profiles")
 )
 
-// BenchmarkSerialTime reports the processor time of a commit that more cores cannot share: that of the goroutine that
-// applies the log, or that of writing the rows into badger, whichever is more. The two run at the same time. Run it with
-// -benchtime 1x.
+// BenchmarkSerialTime reports the processor time of a commit that more cores cannot share. A single om has one entry
+// in flight, so writing the log and applying it take turns, and their times add up. The rows are written into badger
+// meanwhile, which counts only if it takes longer. The wait for the log's sync is left out. Run it with -benchtime 1x.
 func BenchmarkSerialTime(b *testing.B) {
 	g := &benchGateway{benchOM: newBenchOM(b, 24*time.Hour), running: map[uint64]bool{}, low: 1}
 	b.Run("new", func(b *testing.B) { g.profile(b, "new", *serialKeys) })
@@ -77,7 +77,7 @@ func (g *benchGateway) profile(b *testing.B, name string, n int) {
 	b.ReportMetric(float64((cpuTime(b)-began).Microseconds())/float64(n), "cpu-us/key")
 	pprof.StopCPUProfile()
 	b.StopTimer()
-	top, err := exec.Command("go", "tool", "pprof", "-top", "-unit=us", file.Name()).CombinedOutput()
+	top, err := exec.Command("go", "tool", "pprof", "-top", "-nodefraction=0", "-unit=us", file.Name()).CombinedOutput()
 	if err != nil {
 		b.Fatalf("go tool pprof: %v: %s", err, top)
 	}
@@ -89,8 +89,11 @@ func (g *benchGateway) profile(b *testing.B, name string, n int) {
 		us, _ := strconv.ParseFloat(string(line[1]), 64) // it has only digits
 		return us / float64(n)
 	}
-	apply, writer := within("runFSM"), within("storeRows")+within("writeRequests")
+	log := within(`\(\*proposer\)\.work`) + within("leaderLoop") // one builds an entry, and the other stores it
+	apply := within("runFSM")
+	writer := within("storeRows") + within("writeRequests")
+	b.ReportMetric(log, "log-us/key")
 	b.ReportMetric(apply, "apply-us/key")
 	b.ReportMetric(writer, "writer-us/key")
-	b.ReportMetric(max(apply, writer), "serial-us/key")
+	b.ReportMetric(max(log+apply, writer), "serial-us/key")
 }
