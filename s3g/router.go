@@ -58,7 +58,7 @@ func (t *router) find(r *request.Request) (*route, error) {
 	switch {
 	case methods != nil && methods.Match(r.Request, &m):
 		return t.routes[m.Route], nil
-	case r.Target.Level == request.Service:
+	case r.Target.Level == request.Service && r.Target.Sub != "events": // MinIO streams all buckets' events there
 		// The bucket is probably in the host name, as in PUT / or GET /?list-type=2. It is not taken from there,
 		// because a name such as storage.localhost may as well be that of the store.
 		return nil, s3err.MethodNotAllowed.With("The path names no bucket. If the bucket is in the host name, " +

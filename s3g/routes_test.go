@@ -155,6 +155,7 @@ func TestPathWithoutBucket(t *testing.T) {
 		{"DELETE", "/", 405, true},
 		{"POST", "/?delete", 405, true},
 		{"GET", "/", 200, false},
+		{"GET", "/?events=s3:ObjectCreated:*", 501, false}, // mc watch ALIAS
 		{"PATCH", "/bucket", 405, false},
 		{"GET", "/bucket?uploadId=1", 501, false},
 	} {
