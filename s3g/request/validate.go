@@ -19,8 +19,8 @@ func CheckKey(key string) error {
 			WithField("MaxSizeAllowed", strconv.Itoa(MaxKeyBytes))
 	}
 	if !ValidText(key) {
-		return s3err.InvalidURI.With("A key must be valid UTF-8 without control characters (except tab, LF and CR), " +
-			"U+FFFE and U+FFFF, because the XML of a listing cannot contain them.")
+		return s3err.InvalidURI.With("A key must be valid UTF-8. It cannot contain U+FFFE, U+FFFF, or control " +
+			"characters below U+0020 other than tab, LF and CR, because the XML of a listing cannot contain them.")
 	}
 	return nil
 }
