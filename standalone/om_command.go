@@ -126,6 +126,7 @@ func RunOM(environ []string, out, errout io.Writer) int {
 	var opener childOMOpener
 	program := om.Program()
 	program.MemoryShare = memory.Budget.OM
+	program.InheritsSettings = true
 	program.Open = opener.open
 	code := program.Run(ctx, nil /* args */, environ, out, errout)
 

@@ -80,6 +80,14 @@ func TestMakeRunOnATerminal(t *testing.T) {
 	terminal.press(ctrlC)
 	terminal.readToEnd()
 
+	// With several disks, om is a child process, which gets the store's defaults as if a user had set them.
+	terminal = n.makeRunOnTerminal("--data-dir $HOME/disk{1...4}")
+	if shown := terminal.readThrough("Ctrl-C stops it."); strings.Contains(shown, "has no effect") {
+		t.Errorf("got a warning about a setting that nobody has made:\n%s", shown)
+	}
+	terminal.press(ctrlC)
+	terminal.readToEnd()
+
 	stop := n.makeRun()
 	check(t, anonymous.Do(t.Context(), "GET", "/bucket1/cat.jpg", nil).Expect(404))
 	stop()

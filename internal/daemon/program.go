@@ -48,6 +48,8 @@ type Program struct {
 	Diskless bool
 	// MemoryShare returns this process's part of a budget that it shares with its parent; nil: the budget is its own.
 	MemoryShare func(memory.Budget) memory.Budget
+	// InheritsSettings says that the settings come from a parent process, which has already warned about them.
+	InheritsSettings bool
 	// Open starts the server and returns when it listens. The server may become ready later; see
 	// /readyz. ctx ends when the process gets a signal to stop. traces is nil without a
 	// collector.
@@ -123,7 +125,7 @@ func (p Program) httpKey(c *conf.Config) (string, error) {
 
 // serve runs the server within its memory budget, until ctx ends or the server fails.
 func (p Program) serve(ctx context.Context, config *conf.Config, log zerolog.Logger) error {
-	logStartup(config, log)
+	p.logStartup(config, log)
 
 	process := p.memory(config)
 	logShortage := func(message string) { log.Error().Msg(message) }
@@ -149,11 +151,13 @@ func (p Program) serve(ctx context.Context, config *conf.Config, log zerolog.Log
 }
 
 // logStartup writes the first lines of a server's log: any warnings about the configuration, and the version.
-func logStartup(config *conf.Config, log zerolog.Logger) {
-	warnings := config.Warnings()
-	warnings = append(warnings, config.WithoutEffect(nil /* no server-specific rules */)...)
-	for _, warning := range warnings {
-		log.Warn().Msg(warning)
+func (p Program) logStartup(config *conf.Config, log zerolog.Logger) {
+	if !p.InheritsSettings {
+		warnings := config.Warnings()
+		warnings = append(warnings, config.WithoutEffect(nil /* no server-specific rules */)...)
+		for _, warning := range warnings {
+			log.Warn().Msg(warning)
+		}
 	}
 
 	build := version.Get()
