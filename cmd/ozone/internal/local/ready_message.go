@@ -34,7 +34,7 @@ func printReady(w io.Writer, c *standalone.Cluster, ephemeral bool, region strin
 	}
 	if pages := cli.Listeners(c.OMPages(), c.GatewayPages()); pages != "" {
 		if c.Secure() {
-			pages += " (any name, password from `ozone admin token`)"
+			pages += " (any name, password from `" + shellHint(om, program()+" admin token") + "`)"
 		}
 		fmt.Fprintf(w, "  web pages     %s\n", pages)
 	}
