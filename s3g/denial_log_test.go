@@ -2,8 +2,10 @@ package s3g_test
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -74,6 +76,7 @@ func logOfDenials(t *testing.T, settings map[string]string, level zerolog.Level)
 	const deletion = "<Delete><Object><Key>key</Key></Object></Delete>"
 	digest := []string{"Content-MD5", contentMD5(deletion)}
 	preflight := []string{"Origin", "http://example.com", "Access-Control-Request-Method", "PUT"}
+	inAnHour := strconv.FormatInt(time.Now().Add(time.Hour).Unix(), 10)
 	var denials []denial
 	for _, r := range []struct {
 		sign               s3raw.Signer
@@ -84,6 +87,9 @@ func logOfDenials(t *testing.T, settings map[string]string, level zerolog.Level)
 		{s3raw.SignAs(standalone.FixtureAccessKey, "wrong"), "GET", "/bucket", "", nil, "SignatureDoesNotMatch"},
 		{s3raw.SignAs("misplaced-secret", "any"), "GET", "/bucket", "", nil, "InvalidAccessKeyId"},
 		{nil, "GET", "/bucket", "", nil, "grants READ"},
+		{nil, "GET", "/bucket/twice%3FX-Amz-Signature%3Dmisplaced-secret", "", nil, "grants READ"},
+		{nil, "GET", "/bucket?AWSAccessKeyId=misplaced-secret&Signature=a&Expires=" + inAnHour, "", nil,
+			"InvalidAccessKeyId"},
 		{root, "PUT", "/bucket/key", "", nil, "Frozen"},
 		{root, "POST", "/bucket?delete", deletion, digest, "Frozen"}, // the status is 200
 		{nil, "OPTIONS", "/bucket/key", "", preflight, "CORS"},
@@ -96,7 +102,7 @@ func logOfDenials(t *testing.T, settings map[string]string, level zerolog.Level)
 		t.Fatal(err)
 	}
 	if strings.Contains(log.String(), "misplaced-secret") {
-		t.Errorf("the log shows an unknown access key:\n%s", log.String())
+		t.Errorf("the log shows an unknown access key or a signature:\n%s", log.String())
 	}
 	return log.String(), denials
 }

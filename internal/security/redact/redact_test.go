@@ -16,6 +16,7 @@ func TestQuery(t *testing.T) {
 		"a=b%26Signature%3D00":  "a=b%26Signature%3D-",
 		"a=b;Signature=00&c=d":  "a=b;Signature=-&c=d",
 		"prefix=a&acl":          "prefix=a&acl",
+		"AWSAccessKeyId=a":      "AWSAccessKeyId=-",
 		"a=b&Signature=":        "a=b&Signature=-",
 		"X-Amz-Credential=AKIA%2F20260101&X-Amz-Signature=00&X-Amz-Security-Token=x&X-Amz-Expires=60": "X-Amz-Credential=-&X-Amz-Signature=-&X-Amz-Security-Token=-&X-Amz-Expires=60",
 		"Action=AssumeRoleWithWebIdentity&WebIdentityToken=eyJ":                                       "Action=AssumeRoleWithWebIdentity&WebIdentityToken=-",
