@@ -90,7 +90,7 @@ func summarize(o *request.Outcome, secure bool) traceRow {
 	r := o.Request
 	s := traceRow{
 		ID: r.ID, Time: r.Start, Took: o.Took, Status: o.Response.Status, Failed: hasFailed(o),
-		OfConsole: r.Header.Get("X-Ozone-Console") != "", NamesObject: r.Key != "",
+		OfConsole: r.IsOfConsole(), NamesObject: r.Key != "",
 		Operation: r.Operation(), Bucket: r.Bucket, Key: cmp.Or(r.Key, r.Query.Get("prefix")),
 	}
 	s.Code, s.Reason = o.Failure()
