@@ -115,20 +115,15 @@ func (o *Outcome) Failure() (code, reason string) {
 	return code, reason
 }
 
-// HasFailureStatus reports whether the status is that of a failure. A 404 is none if it only answers a question:
-// mounts ask whether a name exists before each new file, and the console asks which settings a bucket has. These
-// answers would crowd out the real failures.
+// HasFailureStatus reports whether the status is that of a failure. A HEAD that finds nothing is none: mounts ask
+// whether a name exists before each new file, and the answer no would crowd out the real failures.
 func (o *Outcome) HasFailureStatus() bool {
-	r := o.Request
-	switch {
-	case o.Response.Status != http.StatusNotFound:
-		return o.Response.Status >= http.StatusBadRequest
-	case r.Method == http.MethodHead:
-		// The response has no body, so only the log can say that the object's bucket is missing.
+	if o.Response.Status == http.StatusNotFound && o.Request.Method == http.MethodHead {
+		// An object's missing bucket is a mistake, though, which a response without a body cannot name.
 		code, _ := o.Failure()
-		return r.Key != "" && code == s3err.NoSuchBucket.Code
+		return o.Request.Key != "" && code == s3err.NoSuchBucket.Code
 	}
-	return !r.IsOfConsole()
+	return o.Response.Status >= http.StatusBadRequest
 }
 
 // IsOfConsole reports whether the request says that the web console has sent it. Any client can say so.
