@@ -86,7 +86,9 @@ func newNewcomer(t *testing.T) *newcomer {
 			t.Log(n.shell("cat ~/run.log || true; cd compose/ozones3 && docker-compose logs --tail 20"))
 		}
 		n.shell("fusermount3 -uz ~/bucket1 || true")
-		n.shell("cd compose/ozones3 && docker-compose down --volumes --rmi all --timeout 5")
+		n.shell("cd compose/ozones3 && docker-compose down --volumes --timeout 5")
+		// The builds of other tests may be using the image's parents, and would fail if these were removed too.
+		n.shell("docker rmi --force --no-prune mini-ozone:$MINI_OZONE_TAG")
 	})
 	return n
 }

@@ -28,7 +28,8 @@ func startContainers(t *testing.T, bin string) containers {
 		},
 	}
 	check(t, harness.BuildImage(t.Context(), c.name, bin))
-	t.Cleanup(func() { run(t, "docker", "image", "rm", c.name) })
+	// The builds of other tests may be using the image's parents.
+	t.Cleanup(func() { run(t, "docker", "image", "rm", "--no-prune", c.name) })
 	run(t, "docker", "network", "create", c.name)
 	t.Cleanup(func() { run(t, "docker", "network", "rm", c.name) })
 	for host := range c.programs {
