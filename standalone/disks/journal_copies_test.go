@@ -140,7 +140,6 @@ func TestAStartOnFullDisksCompletesTheLastAppend(t *testing.T) {
 	for name, beginsFile := range map[string]bool{"within a file": false, "new file": true} {
 		t.Run(name, func(t *testing.T) {
 			s := emptyShelf(t, 2)
-			mount := filepath.Dir(s.path(1))
 			size := "8m" // its ballast is smaller than a log file
 			if beginsFile {
 				if testenv.Quick() {
@@ -148,7 +147,11 @@ func TestAStartOnFullDisksCompletesTheLastAppend(t *testing.T) {
 				}
 				size = "256m"
 			}
-			testenv.MountTmpfs(t, mount, size)
+			// On one file system, the first disk could take the space that the second releases from its tiny ballast.
+			for _, disk := range s.o.Paths {
+				s.must(os.Mkdir(disk, 0o750))
+				testenv.MountTmpfs(t, disk, size)
+			}
 			s.starts()
 			if beginsFile {
 				s.append(1, fileBytes)
@@ -162,12 +165,14 @@ func TestAStartOnFullDisksCompletesTheLastAppend(t *testing.T) {
 			} else {
 				s.write(tail, before)
 			}
-			filler, err := os.Create(filepath.Join(mount, "filler"))
-			s.must(err)
-			for block := make([]byte, 64<<10); err == nil; {
-				_, err = filler.Write(block)
+			for _, disk := range s.o.Paths {
+				filler, err := os.Create(filepath.Join(disk, "filler"))
+				s.must(err)
+				for block := make([]byte, 64<<10); err == nil; {
+					_, err = filler.Write(block)
+				}
+				s.must(filler.Close())
 			}
-			s.must(filler.Close())
 
 			s.starts()
 			if s.read(tail) != s.read(s.path(1, journalDir, filepath.Base(tail))) {
