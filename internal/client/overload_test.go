@@ -184,6 +184,32 @@ func TestSlowSendersGiveWayToOtherUploadsOfTheirUser(t *testing.T) {
 	})
 }
 
+// The last sender becomes slow while nobody waits, so it keeps its stripe. A whole chunk would take it half a minute.
+func TestASlowSenderReadsNoWholeChunkWhileMemoryIsShort(t *testing.T) {
+	testenv.Medium(t)
+	data := testBytes(4*mib, 1)
+	inStripeWorld(t, 6, withLittleMemory, func(t *testing.T, _ *stripeWorld, c *Client) {
+		var slow sync.WaitGroup
+		for i, quickAtFirst := range []int{0, 0, 0, 0, 0, 0, mib + 1} {
+			slow.Go(func() {
+				body := io.MultiReader(bytes.NewReader(data[:quickAtFirst]),
+					trickle{bytes.NewReader(data[quickAtFirst:]), func() { time.Sleep(2 * time.Second) }})
+				if _, err := c.PutObject(t.Context(), keyNamed(fmt.Sprint(i)), body, PutOptions{}); err != nil {
+					t.Error(err)
+				}
+			})
+			time.Sleep(10 * time.Millisecond) // of simulated time, for a fixed order
+		}
+		time.Sleep(75 * time.Second) // the last sender has just begun its last MiB
+		began := time.Now()
+		mustPut(t, c, "quick", data)
+		if took := time.Since(began); took > 2*time.Second {
+			t.Errorf("a quick upload took %v", took)
+		}
+		slow.Wait()
+	})
+}
+
 // steadySender delivers 1.5 MiB/s, which is too quick for a slow sender.
 type steadySender struct{ io.Reader }
 

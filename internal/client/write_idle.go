@@ -105,6 +105,7 @@ func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
 func (w *writer) receiveChunk(source *bodySource, size int) (*chunk, error) {
 	arrived := source.requestChunk(size)
 	overdue := w.whenSlow(size)
+	w.memory.wasOverdue = false
 	for {
 		select {
 		case result := <-arrived:
@@ -115,6 +116,7 @@ func (w *writer) receiveChunk(source *bodySource, size int) (*chunk, error) {
 			return result.chunk, result.err
 
 		case <-overdue:
+			w.memory.wasOverdue = true
 			// The sender is slow. If other uploads are waiting for memory, give up most of this upload's share.
 			if err := w.giveWay(source, size); err != nil {
 				return nil, err

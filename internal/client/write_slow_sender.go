@@ -24,6 +24,7 @@ type uploadMemory struct {
 	since       time.Time        // when the upload last got reserved
 	forOneWrite *fairqueue.Grant // of a slow upload, for the bytes that it is collecting
 	slow        bool
+	wasOverdue  bool // the previous chunk, even if nobody was waiting then
 }
 
 func (m *uploadMemory) release() {
@@ -44,14 +45,16 @@ func (w *writer) nextChunkSize(source *bodySource) (int, error) {
 		return unitSize, nil
 	}
 
-	// At the start of the body, the sender's speed is unknown. If memory is short, begin cautiously with one unit.
+	// A read cannot give its buffer back. So if memory is short, only a sender that is known to be quick gets a chunk.
 	load := w.c.uploads.Stats()
 	isMemoryShort := load.Used > load.Capacity/2
-	if source.delivered == 0 && isMemoryShort {
+	mayBeSlow := source.delivered == 0 || w.memory.wasOverdue
+	isRequested := len(source.readAheadGrants) > 0 // as a whole chunk
+	if isMemoryShort && mayBeSlow && !isRequested {
 		return unitSize, nil
 	}
 
-	// After such a start, go on in units up to the next chunk boundary, so that the later chunks are aligned.
+	// After such a unit, go on in units up to the next chunk boundary, so that the later chunks are aligned.
 	if atChunkBoundary := source.delivered%int64(chunkSize) == 0; !atChunkBoundary {
 		return unitSize, nil
 	}
