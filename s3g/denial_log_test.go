@@ -47,6 +47,51 @@ func TestDenialsAreLogged(t *testing.T) {
 	}
 }
 
+// A key can look like a part of a link. The logs must still say which object a client has used.
+func TestLogsShowKeysThatLookLikeLinks(t *testing.T) {
+	var log syncBuffer
+	settings := standalone.FixtureSettings()
+	delete(settings, "mini.s3g.audit.file")
+	store := startWithLog(t, settings, zerolog.New(&log).Level(zerolog.DebugLevel))
+	s3 := s3raw.New(store.Endpoint())
+	s3.Sign = s3raw.SignAs(standalone.FixtureAccessKey, standalone.FixtureSecretKey)
+	s3.MustPut(t, "/bucket", nil)
+	policy := `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:PutObject",` +
+		`"Resource":"arn:aws:s3:::bucket/*"}]}`
+	if err := s3.Do(t.Context(), "PUT", "/bucket?policy", []byte(policy)).Expect(204); err != nil {
+		t.Error(err)
+	}
+	s3.MustPut(t, "/bucket/has_signature%3Dtrue/signed", nil)
+	if err := s3.Do(t.Context(), "GET", "/bucket/has_signature%3Dtrue/missing", nil).Expect(404); err != nil {
+		t.Error(err)
+	}
+	s3.Sign = nil
+	s3.MustPut(t, "/bucket/has_signature%3Dtrue/anonymous", nil)
+	if err := store.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, name := range []string{"signed", "missing", "anonymous"} {
+		for _, field := range []string{`"resource":"`, `"path":"/`} {
+			if want := field + "bucket/has_signature=true/" + name; !strings.Contains(log.String(), want) {
+				t.Errorf("the log has no %s", want)
+			}
+		}
+	}
+}
+
+func startWithLog(t *testing.T, settings map[string]string, log zerolog.Logger) *standalone.Cluster {
+	options := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default(), Log: log}
+	if err := options.Conf.SetDefaults(settings); err != nil {
+		t.Fatal(err)
+	}
+	store, err := standalone.Start(t.Context(), options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store
+}
+
 type denial struct {
 	id, reason string
 	skipsAudit bool
@@ -55,14 +100,7 @@ type denial struct {
 // logOfDenials starts a store, sends it requests that it denies, and returns the whole log.
 func logOfDenials(t *testing.T, settings map[string]string, level zerolog.Level) (string, []denial) {
 	var log syncBuffer
-	options := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default(), Log: zerolog.New(&log).Level(level)}
-	if err := options.Conf.SetDefaults(settings); err != nil {
-		t.Fatal(err)
-	}
-	store, err := standalone.Start(t.Context(), options)
-	if err != nil {
-		t.Fatal(err)
-	}
+	store := startWithLog(t, settings, zerolog.New(&log).Level(level))
 	root := s3raw.SignAs(standalone.FixtureAccessKey, standalone.FixtureSecretKey)
 	s3 := s3raw.New(store.Endpoint())
 	s3.Sign = root
