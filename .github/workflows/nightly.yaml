@@ -15,7 +15,7 @@ jobs:
       - uses: actions/checkout@v6
         with: {persist-credentials: false} # this job runs the programs of others
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true, cache: false}
+        with: {go-version: "1.27", check-latest: true, cache: false}
       - run: .ci/peers
       # The tests call Compose by its older name.
       - run: sudo ln -s /usr/libexec/docker/cli-plugins/docker-compose /usr/local/bin/
@@ -30,7 +30,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - run: sudo ln -s /usr/libexec/docker/cli-plugins/docker-compose /usr/local/bin/
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run search DURATION=0 SEARCH='-part ${{ matrix.part }} -of ${{ strategy.job-total }}'
       - uses: actions/upload-artifact@v4
@@ -47,7 +47,7 @@ jobs:
       - uses: actions/checkout@v6
         with: {fetch-depth: 0} # for the previous release
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.target }}
 
   kubernetes:
@@ -57,5 +57,5 @@ jobs:
       - uses: actions/checkout@v6
         with: {persist-credentials: false} # this job runs the programs of others
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true, cache: false}
+        with: {go-version: "1.27", check-latest: true, cache: false}
       - run: sudo --preserve-env env "PATH=$PATH" .ci/kubernetes

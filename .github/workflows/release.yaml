@@ -31,7 +31,7 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with: {fetch-depth: 0} # with all tags, of which the newest is the latest release
       - uses: actions/setup-go@4b73464bb391d4059bd26b0524d20df3927bd417 # v6.3.0
-        with: {go-version: "1.26", check-latest: true} # the newest patch release
+        with: {go-version: "1.27", check-latest: true} # the newest patch release
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
       - run: make vulncheck
       - run: make dist VERSION="$GITHUB_REF_NAME"

@@ -13,7 +13,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true} # the newest patch release
+        with: {go-version: "1.27", check-latest: true} # the newest patch release
       # The tests call Compose by its older name.
       - run: sudo ln -s /usr/libexec/docker/cli-plugins/docker-compose /usr/local/bin/
       # Some tests mount disks and cut networks, which needs root.

@@ -1,6 +1,6 @@
 module github.com/mini-ozone/mini-ozone/internal/lint
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/kisielk/errcheck v1.30.0

@@ -43,7 +43,7 @@ func TestFullRunGoesOnAfterFailuresAndInterruptions(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("GOWORK", "off")
 	for name, text := range map[string]string{
-		"go.mod": "module " + module + "\ngo 1.26\n", ".gitignore": "bin", "sample/sample_test.go": sampleTests,
+		"go.mod": "module " + module + "\ngo 1.27\n", ".gitignore": "bin", "sample/sample_test.go": sampleTests,
 	} {
 		check(t, os.MkdirAll(filepath.Dir(name), 0o755))
 		check(t, os.WriteFile(name, []byte(text), 0o644))
