@@ -97,16 +97,16 @@ var errBadAddress = errors.New("the address of a backup is a folder, or https://
 // cutCredentials splits "KEY:SECRET@HOST/PATH" into the credentials and "HOST/PATH". If the address has no credentials,
 // they come from AWS's environment variables. Package url is no help here: it rejects the slashes in many secrets.
 func cutCredentials(address string) (_ *credentials.Credentials, location string) {
-	at := strings.LastIndex(address, "@")
-	if at < 0 {
+	keys, location, hasKeys := strings.CutLast(address, "@")
+	if !hasKeys {
 		return credentials.NewEnvAWS(), address
 	}
-	accessKey, secret, _ := strings.Cut(address[:at], ":")
+	accessKey, secret, _ := strings.Cut(keys, ":")
 	if unescaped, err := url.PathUnescape(secret); err == nil { // percent-encoding is optional
 		secret = unescaped
 	}
 	const noSessionToken = ""
-	return credentials.NewStaticV4(accessKey, secret, noSessionToken), address[at+1:]
+	return credentials.NewStaticV4(accessKey, secret, noSessionToken), location
 }
 
 // httpTransport returns o.Transport, or else a default transport that trusts the certificate authorities in o.

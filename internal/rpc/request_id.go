@@ -39,9 +39,9 @@ func (s *Server) identify(ctx context.Context, f *frame) context.Context {
 	}
 	id := f.requestIDOf()
 	isTraced := f.flags&flagTrace != 0
-	if end := strings.LastIndexByte(id, ' '); isTraced && end >= 0 {
-		ctx = tracing.WithParent(ctx, s.Traces, id[end+1:])
-		id = id[:end]
+	if plainID, parent, ok := strings.CutLast(id, " "); isTraced && ok {
+		ctx = tracing.WithParent(ctx, s.Traces, parent)
+		id = plainID
 	}
 	return WithRequestID(ctx, id)
 }

@@ -15,10 +15,10 @@ func AddUnsupported(root *cobra.Command, advice map[string]string) {
 	for command, use := range advice {
 		group := root
 		name := command
-		if at := strings.LastIndexByte(command, ' '); at >= 0 {
+		if parent, last, ok := strings.CutLast(command, " "); ok {
 			// The words before the last one name the parent. If that is missing, Find returns its nearest ancestor.
-			group, _, _ = root.Find(strings.Fields(command[:at]))
-			name = command[at+1:]
+			group, _, _ = root.Find(strings.Fields(parent))
+			name = last
 		}
 		group.AddCommand(&cobra.Command{
 			Use: name, Hidden: true, DisableFlagParsing: true,

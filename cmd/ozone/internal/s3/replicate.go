@@ -120,9 +120,9 @@ OZONE_TARGET_SECRET_KEY.
 // parseTarget parses https://KEY:SECRET@host/bucket. The secret may have any characters, and is not escaped.
 func parseTarget(text string) (address client.TargetAddress, err error) {
 	scheme, rest, _ := strings.Cut(text, "://")
-	if at := strings.LastIndex(rest, "@"); at >= 0 {
-		address.AccessKey, address.Secret, _ = strings.Cut(rest[:at], ":")
-		rest = rest[at+1:]
+	if keys, location, ok := strings.CutLast(rest, "@"); ok {
+		address.AccessKey, address.Secret, _ = strings.Cut(keys, ":")
+		rest = location
 	}
 	const usage = "a target has the form https://KEY:SECRET@host/bucket"
 	u, err := url.Parse(scheme + "://" + rest)

@@ -125,8 +125,8 @@ func port(args []string, variable func(string) string) string {
 			address = args[i+1]
 		}
 	}
-	if i := strings.LastIndexByte(address, ':'); i >= 0 {
-		return address[i+1:]
+	if _, port, ok := strings.CutLast(address, ":"); ok {
+		return port
 	}
 	return "9000"
 }

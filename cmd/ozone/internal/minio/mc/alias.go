@@ -107,9 +107,9 @@ func parseHost(s string) (alias, error) {
 		return alias{}, errors.New("expected http://user:password@host:port")
 	}
 	a := alias{URL: s}
-	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
-		a.URL = scheme + "://" + rest[at+1:]
-		user, passwordAndToken, _ := strings.Cut(rest[:at], ":")
+	if keys, host, ok := strings.CutLast(rest, "@"); ok {
+		a.URL = scheme + "://" + host
+		user, passwordAndToken, _ := strings.Cut(keys, ":")
 		a.AccessKey = user
 		a.SecretKey, a.SessionToken, _ = strings.Cut(passwordAndToken, ":")
 	}
