@@ -116,15 +116,16 @@ func connectionLimit(cfg Config, log zerolog.Logger) int {
 
 func (s *Server) httpServer(h http.Handler) *http.Server {
 	return &http.Server{
-		Handler:           h,
-		BaseContext:       listenerContext,
-		ConnContext:       s.addConn,
-		ConnState:         s.connChanged,
-		ReadHeaderTimeout: s.cfg.ReadHeaderTimeout,
-		IdleTimeout:       s.cfg.IdleTimeout,
-		MaxHeaderBytes:    s.cfg.MaxHeaderBytes,
-		ErrorLog:          stdlog.New(debugWriter{s.log}, "", 0),
-		HTTP2:             s.cfg.http2(),
+		Handler:             h,
+		BaseContext:         listenerContext,
+		ConnContext:         s.addConn,
+		ConnState:           s.connChanged,
+		ReadHeaderTimeout:   s.cfg.ReadHeaderTimeout,
+		IdleTimeout:         s.cfg.IdleTimeout,
+		MaxHeaderBytes:      s.cfg.MaxHeaderBytes,
+		MaxHeaderValueCount: maxHeaderLines,
+		ErrorLog:            stdlog.New(debugWriter{s.log}, "", 0),
+		HTTP2:               s.cfg.http2(),
 
 		DisableGeneralOptionsHandler: true, // it waits for the body of OPTIONS * without a deadline
 	}

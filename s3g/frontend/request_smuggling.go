@@ -18,7 +18,6 @@ type framing struct {
 	mu             sync.Mutex // net/http reads ahead while a handler runs
 	line           [len(transferEncoding)]byte
 	lineLength     int  // bytes of line
-	lines          int  // of the head, see read
 	bodyBytes      int  // that memoryFor has counted
 	handled        bool // the handler has the request
 	sawRequestLine bool // the request line has ended
@@ -41,7 +40,6 @@ func (f *framing) reset() {
 	f.headEnded = false
 	f.hasLength = false
 	f.hasEncoding = false
-	f.lines = 0
 	f.bodyBytes = 0
 	f.handled = false
 }
@@ -67,7 +65,7 @@ func (f *framing) scan(p []byte) {
 	}
 }
 
-// endLine counts one line of a request's head (the request line and the headers), and notes whether it is a
+// endLine takes one line of a request's head (the request line and the headers), and notes whether it is a
 // Transfer-Encoding or a Content-Length header. line is truncated to the length of "transfer-encoding:".
 func (f *framing) endLine(line []byte) {
 	switch {
@@ -83,7 +81,6 @@ func (f *framing) endLine(line []byte) {
 		f.hasLength = true
 	}
 	f.sawRequestLine = true
-	f.lines++
 }
 
 // ambiguous reports whether a proxy could disagree with net/http about where the body of r ends. net/http removes

@@ -140,6 +140,8 @@ func TestAbusiveRequests(t *testing.T) {
 	}{
 		{"1 MB of header", "GET /bucket HTTP/1.1\r\nHost: x\r\nX-Big: " + strings.Repeat("h", 1<<20) + "\r\n\r\n", 431, "RequestHeaderSectionTooLarge"},
 		{"10,000 headers", "GET /bucket HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("X-Many: h\r\n", 10_000) + "\r\n", 431, "RequestHeaderSectionTooLarge"},
+		{"401 headers", "GET /bucket HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("a:\n", 400) + "\r\n", 431,
+			"RequestHeaderSectionTooLarge"},
 		{"a head of short lines that never ends", "GET /bucket HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("a:\n", 1000), 431, "RequestHeaderSectionTooLarge"},
 		{"a body of short lines", "PUT /bucket/lines HTTP/1.1\r\nHost: x\r\nContent-Length: 30000\r\n\r\n" + strings.Repeat("a:\n", 10_000), 200, ""},
 		{"a key of 100 KB", "GET /bucket/" + strings.Repeat("k", 100_000) + " HTTP/1.1\r\nHost: x\r\n\r\n", 431, "RequestHeaderSectionTooLarge"},

@@ -1,16 +1,15 @@
-// net/http limits the bytes of a head, but keeps short headers in a map that is twenty times as large. It fills the map
-// before any handler runs, so only the connection can limit their number.
+// net/http keeps short headers in a map that is twenty times as large as their bytes. It fills the map before any
+// handler runs, so only the connection can account for that memory.
 
 package frontend
 
 import (
 	"bytes"
-	"errors"
 	"io"
 )
 
-// maxHeadLines is more than the signed headers that fit into the 8 KiB of S3.
-const maxHeadLines = 400
+// maxHeaderLines is more than the signed headers that fit into the 8 KiB of S3.
+const maxHeaderLines = 400
 
 // net/http reads ahead into a buffer of readAheadBytes. The scan misses the part of a pipelined head that is in this
 // buffer, so the buffer gets at most readAheadLines at once. Longer reads bypass the buffer, and are for a body.
@@ -19,24 +18,13 @@ const (
 	readAheadLines = 40
 )
 
-var errTooManyHeaders = errors.New("too many headers")
-
-// read reads the next bytes of a request from the connection, and counts the header lines among them. Once
-// there are too many, this call and all later ones fail.
+// read reads the next bytes of a request from the connection, scans them, and accounts for their memory.
 func (f *framing) read(from io.Reader, p []byte) (int, error) {
-	if f.hasTooManyLines() {
-		return 0, errTooManyHeaders
-	}
-
-	// net/http may read ahead into the next request, whose lines would escape the count. Short reads limit that.
 	n, err := f.readFewLines(from, p)
 	if held := f.memoryFor(p[:n]); held > 0 {
 		f.place.Hold(held)
 	}
 	f.scan(p[:n])
-	if f.hasTooManyLines() {
-		return 0, errTooManyHeaders
-	}
 	return n, err
 }
 
@@ -67,8 +55,8 @@ func (f *framing) memoryFor(p []byte) int {
 // readFewLines reads from source into buf, but hands out at most readAheadLines lines per call. It withholds the rest
 // for the following calls.
 //
-// This closes a gap in the limit on the number of headers. net/http reads ahead, possibly into the next request, and
-// header lines that are read so early escape the count. Short reads keep those lines few.
+// This closes a gap in the estimate of memoryFor. net/http reads ahead, possibly into the next request, and header
+// lines that are read so early escape the estimate. Short reads keep those lines few.
 func (f *framing) readFewLines(source io.Reader, buf []byte) (int, error) {
 	if len(f.withheld) > 0 {
 		n := copy(buf, firstLines(f.withheld))
@@ -99,12 +87,6 @@ func firstLines(text []byte) []byte {
 		_, rest, _ = bytes.Cut(rest, []byte("\n"))
 	}
 	return text[:len(text)-len(rest)]
-}
-
-func (f *framing) hasTooManyLines() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.lines > maxHeadLines
 }
 
 func (f *framing) isHandled() bool {
