@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -187,7 +188,19 @@ func validEmail(s string) bool {
 }
 
 // emailRow returns the name of the row for an address. Case is ignored.
-func emailRow(email string) []byte { return []byte(emailPrefix + strings.ToLower(email)) }
+func emailRow(email string) []byte { return []byte(emailPrefix + strings.Map(lowerInUnicode15, email)) }
+
+// lowerInUnicode15 is unicode.ToLower as it was in Go 1.26. Later versions know more capitals, but the name of a stored
+// row must not change with the compiler.
+func lowerInUnicode15(letter rune) rune {
+	switch {
+	case strings.ContainsRune("\u1C89\uA7CB\uA7CC\uA7CE\uA7D2\uA7D4\uA7DA\uA7DC", letter), // Cyrillic and Latin
+		0x10D50 <= letter && letter <= 0x10D65, // Garay
+		0x16EA0 <= letter && letter <= 0x16EB8: // Beria Erfe
+		return letter
+	}
+	return unicode.ToLower(letter)
+}
 
 // checkEmail checks that no other user has the address.
 func (c *call) checkEmail(name, email string) error {

@@ -1,9 +1,12 @@
 package state
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"testing"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
@@ -22,6 +25,23 @@ func deleteUser(name string) *ompb.Request {
 
 func findUser(f *ompb.FindUser) *ompb.Request {
 	return &ompb.Request{Op: &ompb.Request_FindUser{FindUser: f}}
+}
+
+// Another mapping would hide stored addresses, and replay SetUser with another result. The sum is that of
+// unicode.ToLower in Go 1.26, with which the earlier builds were made.
+func TestCaseOfAddressesDoesNotDependOnTheVersionOfGo(t *testing.T) {
+	const want = "bb868b1ec1901e0449c635eac141777a86fbf527e62cdb29e0b3496b11068f04"
+	mapping := sha256.New()
+	for letter := range unicode.MaxRune + 1 {
+		lower, _ := utf8.DecodeRune(emailRow(string(letter))[len(emailPrefix):])
+		if utf8.ValidRune(letter) && lower != letter {
+			fmt.Fprintf(mapping, "%X %X\n", letter, lower)
+		}
+	}
+	if got := fmt.Sprintf("%x", mapping.Sum(nil)); got != want {
+		t.Errorf("sum of the mapping = %s, want %s: add the new capitals of Unicode %s to lowerInUnicode15",
+			got, want, unicode.Version)
+	}
 }
 
 // A user cannot have the form of something else that policies name.
