@@ -117,7 +117,7 @@ func TestInputWithoutDataAfterTheHandshake(t *testing.T) {
 		defer far.Close()
 		_, _ = tls.Client(far, &tls.Config{InsecureSkipVerify: true}).Write(make([]byte, 1<<20)) //nolint:gosec // a test
 	})
-	if err := server.handshakeWithTimeout(); err != nil {
+	if err := server.HandshakeContext(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.CopyN(io.Discard, server, 500_000); err != nil {

@@ -1,9 +1,8 @@
 package frontend
 
 import (
+	"context"
 	"crypto/tls"
-	"errors"
-	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -66,47 +65,27 @@ func (c *tlsConn) Write(p []byte) (int, error) {
 	return c.batch.WriteRecords(c.Conn, p)
 }
 
-// ConnectionState performs the TLS handshake and returns the resulting state. net/http calls this method in the
-// connection's goroutine, before it reads the first HTTP/1 request.
+// HandshakeContext performs the TLS handshake, and limits what the client may send for it. net/http calls this method
+// in the connection's goroutine, with a deadline, before it reads the first request.
 //
-// If the handshake fails or the client chooses HTTP/2, that goroutine must not go on. The method cannot return an
-// error, so it panics with http.ErrAbortHandler, which makes net/http end the goroutine quietly.
-func (c *tlsConn) ConnectionState() tls.ConnectionState {
-	if err := c.handshakeWithTimeout(); err != nil {
-		c.server.ErrorLog.Printf("TLS handshake error from %s: %v", c.RemoteAddr(), err)
-		panic(http.ErrAbortHandler)
-	}
-
-	state := c.Conn.ConnectionState()
-	if state.NegotiatedProtocol == "h2" {
-		c.handOverForHTTP2() // another goroutine serves the connection from here on
-		panic(http.ErrAbortHandler)
-	}
-	return state
-}
-
-// handshakeWithTimeout performs the TLS handshake within the server's ReadHeaderTimeout. A client that speaks plain
-// HTTP by mistake is sent an explanation.
-func (c *tlsConn) handshakeWithTimeout() error {
-	if limit := c.server.ReadHeaderTimeout; limit > 0 {
-		_ = c.SetDeadline(time.Now().Add(limit)) // if this fails, so does the handshake
-	}
+// If the client chooses HTTP/2, that goroutine must not go on. An error would be logged as a failed handshake, so the
+// method panics with http.ErrAbortHandler, which makes net/http end the goroutine quietly.
+func (c *tlsConn) HandshakeContext(ctx context.Context) error {
 	c.batch.LimitInput(maxHandshakeBytes)
-	if err := c.Handshake(); err != nil {
-		// The error carries the raw connection if the client's first bytes were not TLS at all.
-		if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && notTLS.Conn != nil {
-			_, _ = io.WriteString(notTLS.Conn,
-				"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
-		}
+	if err := c.Conn.HandshakeContext(ctx); err != nil {
 		return err
 	}
 	c.batch.LimitInput(maxBytesWithoutData)
-	_ = c.SetDeadline(time.Time{})
+
+	if c.ConnectionState().NegotiatedProtocol == "h2" {
+		c.handOverForHTTP2() // another goroutine serves the connection from here on
+		panic(http.ErrAbortHandler)
+	}
 	return nil
 }
 
-// handOverForHTTP2 passes the *tls.Conn that c wraps to the server as if it were a new connection, because net/http
-// speaks HTTP/2 only on a bare *tls.Conn.
+// handOverForHTTP2 passes the *tls.Conn that c wraps to the server as if it were a new connection, because the limits
+// of HTTP/2 are applied when a connection arrives, and the wrapper would take frames for the lines of a head.
 //
 // It is safe to drop the wrapper. It detects requests that give their length by both Content-Length and
 // Transfer-Encoding, and only HTTP/1 has that ambiguity.
