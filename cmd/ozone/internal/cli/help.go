@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // PrintHelp prints the part of a help page below the description: usage, subcommands and
@@ -22,13 +23,28 @@ func PrintHelp(cmd *cobra.Command) error {
 		}
 	}
 	if cmd.HasParent() && cmd.LocalNonPersistentFlags().HasAvailableFlags() {
-		fmt.Fprintf(w, "\nFlags:\n%s", cmd.LocalNonPersistentFlags().FlagUsages())
+		fmt.Fprintf(w, "\nFlags:\n%s", FlagUsages(cmd.LocalNonPersistentFlags()))
 	}
-	fmt.Fprintf(w, "\nFlags of every command:\n%s", cmd.Root().PersistentFlags().FlagUsages())
+	fmt.Fprintf(w, "\nFlags of every command:\n%s", FlagUsages(cmd.Root().PersistentFlags()))
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(w, "\n\"%s <command> --help\" shows the help of a command.\n", cmd.CommandPath())
 	}
 	return nil
+}
+
+// FlagUsages returns a line of help for each flag. It shows a switch as "--verbose". pflag would write
+// "--verbose[=true|false]", which is harder to read and makes every line wider.
+func FlagUsages(flags *pflag.FlagSet) string {
+	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
+	shown.SortFlags = flags.SortFlags
+	flags.VisitAll(func(original *pflag.Flag) {
+		flag := *original
+		if flag.Value.Type() == "bool" {
+			flag.Value = struct{ pflag.Value }{flag.Value} // hides IsBoolFlag, by which pflag recognizes a switch
+		}
+		shown.AddFlag(&flag)
+	})
+	return shown.FlagUsages()
 }
 
 // printCommands lists the subcommands, under the titles of their groups if there are any.

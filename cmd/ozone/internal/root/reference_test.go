@@ -56,7 +56,7 @@ func writeReference(page *strings.Builder, cmd *cobra.Command) {
 		fmt.Fprintf(page, "\nUsage: %s\n", cmd.UseLine())
 	}
 	if flags := cmd.LocalFlags(); flags.HasAvailableFlags() {
-		fmt.Fprintf(page, "\nFlags:\n%s", flags.FlagUsages())
+		fmt.Fprintf(page, "\nFlags:\n%s", cli.FlagUsages(flags))
 	}
 	page.WriteString("```\n")
 
