@@ -3,7 +3,10 @@ package events
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -15,8 +18,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"go.uber.org/goleak"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -239,6 +244,10 @@ func TestFile(t *testing.T) {
 // serveNATS does as much of a NATS server as a publisher sees.
 func serveNATS(s *server, c net.Conn) {
 	_, _ = fmt.Fprint(c, "INFO {\"server_id\":\"x\",\"version\":\"2.10.0\",\"proto\":1,\"max_payload\":1048576}\r\n")
+	serveNATSCommands(s, c)
+}
+
+func serveNATSCommands(s *server, c net.Conn) {
 	r := bufio.NewReader(c)
 	for {
 		line, err := r.ReadString('\n')
@@ -288,6 +297,40 @@ func TestNATS(t *testing.T) {
 	}
 	if want := `"key":"b"`; !strings.Contains(s.got[3], want) {
 		t.Errorf("the last message %q lacks %s", s.got[3], want)
+	}
+}
+
+func TestNATSWithTLS(t *testing.T) {
+	config, file := certificate(t)
+	trusted, err := authorities.Load(filepath.Dir(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain := startServer(t, serveNATS).l.Addr().String()
+	secure := startServer(t, func(s *server, c net.Conn) {
+		_, _ = fmt.Fprint(c, `INFO {"proto":1,"max_payload":1048576,"tls_required":true}`+"\r\n")
+		serveNATSCommands(s, tls.Server(c, config))
+	}).l.Addr().String()
+	for _, tc := range []struct {
+		server  string
+		trusted *x509.CertPool
+		want    error
+	}{
+		{"tls://" + secure, trusted, nil},
+		{"nats://" + secure, trusted, nil},
+		{"nats://" + plain, trusted, nil},
+		{"tls://" + secure, nil, nats.ErrTLS},
+		{"nats://" + secure, nil, nats.ErrTLS},
+		{"tls://" + plain, trusted, nats.ErrSecureConnWanted},
+	} {
+		n, err := newNATS(tc.server+"/events", tc.trusted)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.publish(testContext(t), []payload{{body: []byte("1")}}); !errors.Is(err, tc.want) {
+			t.Errorf("%s, trusted = %t: error = %v, want %v", tc.server, tc.trusted != nil, err, tc.want)
+		}
+		n.Close()
 	}
 }
 
