@@ -3,6 +3,7 @@ package release
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -22,9 +23,7 @@ type namespace map[string]string
 func (n namespace) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answers := discovery()
 	answers["persistentvolumeclaims"] = `{"apiVersion":"v1","kind":"PersistentVolumeClaimList","items":[]}`
-	for name, object := range n {
-		answers[name] = object
-	}
+	maps.Copy(answers, n)
 	name := r.URL.Path
 	if _, rest, found := strings.Cut(name, "/namespaces/storage/"); found {
 		name = rest

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -83,10 +84,8 @@ func outcomeOf(a s3raw.Response, absent ...string) (Outcome, error) {
 	case a.Status >= 500:
 		return Unknown, nil
 	case a.Status == http.StatusNotFound:
-		for _, code := range absent {
-			if e.Code == code {
-				return Absent, nil
-			}
+		if slices.Contains(absent, e.Code) {
+			return Absent, nil
 		}
 	}
 	return Unknown, fmt.Errorf("status %d, %s: %s", a.Status, e.Code, e.Message)

@@ -2,6 +2,7 @@ package lin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -88,10 +89,5 @@ func (o Op) deletes() bool {
 }
 
 func anyOp(ops []Op, f func(Op) bool) bool {
-	for _, o := range ops {
-		if f(o) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(ops, f)
 }

@@ -57,8 +57,7 @@ func readAll(t testing.TB, r *http.Request, o payload.Options) ([]byte, payload.
 }
 
 func code(err error) string {
-	var e *s3err.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*s3err.Error](err); ok {
 		return e.Code
 	}
 	if err != nil {

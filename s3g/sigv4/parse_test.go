@@ -23,8 +23,7 @@ func request(target string, headers ...string) *http.Request {
 }
 
 func code(err error) string {
-	var e *s3err.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*s3err.Error](err); ok {
 		return e.Code
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -165,9 +166,7 @@ func (c *Calls) Proxy(t testing.TB, address string) string {
 // breakOff sends the first half of a response, and closes the connection.
 func breakOff(w http.ResponseWriter, response *httptest.ResponseRecorder) {
 	if body := response.Body.Bytes(); len(body) > 0 {
-		for name, values := range response.Header() {
-			w.Header()[name] = values
-		}
+		maps.Copy(w.Header(), response.Header())
 		w.WriteHeader(response.Code)
 		_, _ = w.Write(body[:len(body)/2])
 		_ = http.NewResponseController(w).Flush()

@@ -83,8 +83,7 @@ func TestParseRefuses(t *testing.T) {
 		{"condition value", policy(stmt(`"Condition":{"StringEquals":{"s3:prefix":{"a":"b"}}}`)), "Invalid policy syntax."},
 	} {
 		_, err := authz.Parse([]byte(tc.text), "bucket")
-		var m *authz.Malformed
-		if !errors.As(err, &m) {
+		if m, ok := errors.AsType[*authz.Malformed](err); !ok {
 			t.Errorf("%v: got %v, want an *authz.Malformed with %q", tc.name, err, tc.want)
 		} else if m.Message != tc.want {
 			t.Errorf("%v: message: got %q, want %q", tc.name, m.Message, tc.want)
@@ -309,8 +308,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := authz.Parse([]byte(text), "bucket")
 		if err != nil {
-			var m *authz.Malformed
-			if !errors.As(err, &m) {
+			if _, ok := errors.AsType[*authz.Malformed](err); !ok {
 				t.Fatal(err)
 			}
 			return

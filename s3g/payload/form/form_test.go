@@ -112,8 +112,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, parts string) {
 		read, err := form.Read(request(parts))
 		if err != nil {
-			var known *s3err.Error
-			if !errors.As(err, &known) {
+			if _, ok := errors.AsType[*s3err.Error](err); !ok {
 				t.Fatal(err)
 			}
 			return

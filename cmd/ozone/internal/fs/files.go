@@ -26,8 +26,7 @@ type files struct {
 func (f *files) reportFailure(err error) {
 	f.failures++
 	message := err.Error()
-	var coded *ozerr.Error
-	if errors.As(err, &coded) { // Hadoop's messages have no error code, so strip ours
+	if coded, ok := errors.AsType[*ozerr.Error](err); ok { // Hadoop's messages have no error code, so strip ours
 		message = strings.Replace(message, coded.Error(), coded.Message, 1)
 	}
 	fmt.Fprintf(f.session.Err, "%s: %s\n", f.verb, message)

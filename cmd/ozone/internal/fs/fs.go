@@ -223,8 +223,7 @@ func run(ctx context.Context, s *cli.Session, name string, args []string) error 
 		f := &files{store: c, session: s, verb: name}
 		// A verb such as -test answers with an exit code alone. Other errors are printed, and counted in f.failures.
 		err := v.run(ctx, f, given, args)
-		var code cli.ExitCode
-		if errors.As(err, &code) {
+		if code, ok := errors.AsType[cli.ExitCode](err); ok {
 			return code
 		}
 		if err != nil {
