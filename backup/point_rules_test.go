@@ -132,7 +132,7 @@ func TestWhenDeletedDataLeavesAPack(t *testing.T) {
 	} {
 		pack := &backuppb.Pack{}
 		for i := range 6 {
-			appendPiece(pack, wanted{piece: piece{container: 1, local: uint64(i + 1), blockLength: madeUpBlock}}, i)
+			appendPiece(pack, wanted{container: 1, local: uint64(i + 1), blockLength: madeUpBlock}, i)
 		}
 		if c.deadFor != 0 {
 			pack.DeadSinceNs = now.Add(-c.deadFor).UnixNano()

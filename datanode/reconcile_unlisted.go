@@ -72,7 +72,7 @@ func unlisted(stored store.Block, foundIn dnpb.Shard) wantedBlock {
 		return wantedBlock{Block: stored, hasCRC: true}
 	}
 	// A shard holds only a piece, whose length and checksum are not those of the block.
-	return wantedBlock{Block: store.Block{Local: stored.Local}}
+	return wantedBlock{Local: stored.Local}
 }
 
 // hasShards reports whether the order writes or reads shards. Then no source may be skipped for a block that om does

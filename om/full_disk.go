@@ -67,7 +67,7 @@ func Reserve(minDisk, capacity uint64) uint64 {
 }
 
 func levelsOf(minDisk, capacity uint64) diskspace.Disk {
-	return diskspace.Disk{Settings: diskspace.Settings{MetadataReserve: minDisk}, Capacity: capacity}
+	return diskspace.Disk{MetadataReserve: minDisk, Capacity: capacity}
 }
 
 func (d *space) levels() diskspace.Disk { return levelsOf(d.min, d.capacity) }

@@ -177,7 +177,7 @@ func TestTornBody(t *testing.T) {
 	store := odd{
 		store: newStore(t),
 		get: func() (client.Object, error) {
-			return client.Object{ObjectInfo: client.ObjectInfo{Key: "k", Size: 20, ETag: "e"}}, nil
+			return client.Object{Key: "k", Size: 20, ETag: "e"}, nil
 		},
 		read: func() client.Reader { return torn{} },
 	}
@@ -197,7 +197,7 @@ func TestUnreadable(t *testing.T) {
 	store := odd{
 		store: newStore(t),
 		get: func() (client.Object, error) {
-			return client.Object{ObjectInfo: client.ObjectInfo{Key: "k", Size: 20, ETag: "e"}}, nil
+			return client.Object{Key: "k", Size: 20, ETag: "e"}, nil
 		},
 		read: func() client.Reader { return torn2{} },
 	}

@@ -116,7 +116,7 @@ func TestUploadPartCopySharesBlocks(t *testing.T) {
 			doc += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, part(id, i))
 		}
 		expect(t, "POST", url+key+"?uploadId="+id, "<CompleteMultipartUpload>"+doc+"</CompleteMultipartUpload>", 200, "")
-		o, err := store.GetObject(t.Context(), client.KeyRef{BucketRef: client.BucketRef{Bucket: "bucket"}, Key: key[len("/bucket/"):]}, "")
+		o, err := store.GetObject(t.Context(), client.KeyRef{Bucket: "bucket", Key: key[len("/bucket/"):]}, "")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -32,7 +32,7 @@ func TestVeeamAndTheStatusHaveTheSameSpace(t *testing.T) {
 
 func TestReasonOfALostDiskIsShort(t *testing.T) {
 	failure := fmt.Errorf("open the datanode: %w", &fs.PathError{Op: "write", Path: "/disk1/a/b", Err: syscall.EROFS})
-	disk := describeDisk(disks.Info{Member: disks.Member{ID: "1"}, Trouble: failure}, nil)
+	disk := describeDisk(disks.Info{ID: "1", Trouble: failure}, nil)
 	if disk.Reason != "read-only file system" {
 		t.Error(disk.Reason)
 	}
@@ -41,7 +41,7 @@ func TestReasonOfALostDiskIsShort(t *testing.T) {
 func TestOnlyAReadOnlyMirrorGetsTheAdviceToStopAndSwap(t *testing.T) {
 	for trouble, want := range map[error]bool{syscall.EROFS: true, syscall.EIO: false} {
 		now := disks.Status{ToleratedLosses: 1,
-			Disks: []disks.Info{{Member: disks.Member{ID: "1"}, Trouble: trouble}, {Member: disks.Member{ID: "2"}}}}
+			Disks: []disks.Info{{ID: "1", Trouble: trouble}, {ID: "2"}}}
 		if got := adviceForReadOnlyMirror(now); (got.Text != "") != want {
 			t.Errorf("%v: %q", trouble, got)
 		}

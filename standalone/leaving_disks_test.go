@@ -12,7 +12,7 @@ import (
 
 func TestNeededDiskIsLeavingWhereverItIsMounted(t *testing.T) {
 	now := disks.Status{Former: []disks.Former{{Path: "/old", Nodes: []string{"node"}}},
-		Disks: []disks.Info{{Member: disks.Member{Path: "/moved"}, Trouble: syscall.EROFS, FoundNode: "node"}}}
+		Disks: []disks.Info{{Path: "/moved", Trouble: syscall.EROFS, FoundNode: "node"}}}
 	for state, want := range map[ompb.NodeState][]string{
 		ompb.Decommissioning: {"/moved:leaving", "/old:leaving"},
 		ompb.Decommissioned:  {"/moved:unused"},

@@ -17,7 +17,7 @@ func TestRedundancyChangesOnlyWithTooFewDisks(t *testing.T) {
 		{0, coded, coded}, {1, coded, one}, {2, coded, three}, {4, coded, three}, {5, coded, coded}, {6, coded, coded},
 		{0, three, three}, {1, three, one}, {2, three, three}, {1, one, one}, {3, one, one},
 	} {
-		e, got := edit{Options: Options{Free: make([]uint64, c.disks)}}, c.had
+		e, got := edit{Free: make([]uint64, c.disks)}, c.had
 		changed := e.fitRedundancy(&got.replication, &got.scheme)
 		if got != c.want {
 			t.Errorf("%v on %v disks: redundancy: got %v, want %v", c.had, c.disks, got, c.want)

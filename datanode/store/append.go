@@ -173,7 +173,7 @@ func (c *container) appendMark() error {
 	if !needsMark {
 		return nil
 	}
-	_, end, err := c.append(record{Record: format.Record{Type: format.Mark}})
+	_, end, err := c.append(record{Type: format.Mark})
 	if err != nil {
 		return err
 	}

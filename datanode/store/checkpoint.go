@@ -21,7 +21,7 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 		return err
 	}
 	c.mu.RLock()
-	header := checkpoint{FileHeader: format.FileHeader{Container: c.id, Salt: c.salt}, covered: c.durable, state: state}
+	header := checkpoint{Container: c.id, Salt: c.salt, covered: c.durable, state: state}
 	previous := c.index.stored
 	rowCount := c.index.length()
 	c.mu.RUnlock()

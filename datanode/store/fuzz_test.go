@@ -15,7 +15,7 @@ import (
 // reached.
 func FuzzParseCheckpoint(f *testing.F) {
 	good := checkpoint{
-		FileHeader: format.FileHeader{Container: 7, Salt: 9}, covered: format.FileHeaderSize, state: dnpb.ContainerState_CLOSED,
+		Container: 7, Salt: 9, covered: format.FileHeaderSize, state: dnpb.ContainerState_CLOSED,
 	}
 	encode := func(c checkpoint, rows ...row) []byte {
 		return c.seal(appendRows(make([]byte, checkpointHeaderSize), rows...))

@@ -41,10 +41,10 @@ func newClient(id int, name, endpoint string, dial Dial) *client {
 		defer cancel()
 		return dial(ctx, address)
 	}
-	return &client{id: id, name: name, Client: s3raw.Client{Endpoint: endpoint, HTTP: &http.Client{
+	return &client{id: id, name: name, Endpoint: endpoint, HTTP: &http.Client{
 		Timeout:   answerLimit,
 		Transport: &http.Transport{DialContext: connect, MaxIdleConnsPerHost: 4},
-	}}}
+	}}
 }
 
 // do sends a request. With any error except errNotSent, the outcome is unknown.

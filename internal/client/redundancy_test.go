@@ -18,7 +18,7 @@ func TestWeakerThan(t *testing.T) {
 		{scheme("rs-4-2-1024k"), scheme("auto"), false},
 		{scheme("auto"), scheme("rs-6-3-1024k"), true},
 	} {
-		o := Object{Bucket: tc.from, ObjectInfo: ObjectInfo{Replication: One}}
+		o := Object{Bucket: tc.from, Replication: One}
 		if got := o.WeakerThan(&tc.to); got != tc.want {
 			t.Errorf("from %s %s to %s %s: %v", tc.from.Replication, tc.from.Scheme, tc.to.Replication,
 				tc.to.Scheme, got)

@@ -11,7 +11,7 @@ import (
 
 // A write may lack a replica or shard that has failed, but none whose disk is full.
 func TestWhichMissingAcknowledgementsAreTolerated(t *testing.T) {
-	replicated := &openBlock{lease: lease{minAcks: 2}, replicas: make([]*commonpb.Node, 3)}
+	replicated := &openBlock{minAcks: 2, replicas: make([]*commonpb.Node, 3)}
 	striped := lease{minAcks: 4, scheme: Scheme{Data: 3, Parity: 2}}
 	firstStripe := &openBlock{lease: striped, replicas: make([]*commonpb.Node, 5)}
 	laterStripe := &openBlock{lease: striped, replicas: firstStripe.replicas, off: 1}

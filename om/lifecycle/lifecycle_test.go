@@ -169,9 +169,9 @@ func TestLifecycleOfLockedVersions(t *testing.T) {
 	f := newFixture(t)
 	f.change(client.BucketChange{Versioning: "Enabled"})
 	f.change(client.BucketChange{ObjectLock: &client.ObjectLock{}})
-	held := client.PutOptions{Protection: client.Protection{LegalHold: true}}
-	retained := client.PutOptions{Protection: client.Protection{
-		Retention: &client.Retention{Mode: "COMPLIANCE", Until: time.Now().Add(time.Hour)}}}
+	held := client.PutOptions{LegalHold: true}
+	retained := client.PutOptions{
+		Retention: &client.Retention{Mode: "COMPLIANCE", Until: time.Now().Add(time.Hour)}}
 	f.put("held", 1, held)
 	f.put("retained", 1, retained)
 	f.put("witness", 1, client.PutOptions{})

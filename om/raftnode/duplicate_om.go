@@ -33,7 +33,7 @@ func (n *Node) FindDuplicate() (address string) {
 		// A pre-vote serves as a probe, because its response says who answers. The request has no sender and term 0, so
 		// it has no effect on the receiver.
 		var resp raft.RequestPreVoteResponse
-		req := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+		req := &raft.RequestPreVoteRequest{ProtocolVersion: raft.ProtocolVersionMax}
 		err := transport.RequestPreVote(s.ID, s.Address, req, &resp)
 		if err != nil || string(resp.ID) != n.cfg.ID {
 			continue

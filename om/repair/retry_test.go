@@ -38,7 +38,7 @@ func TestBadBlockReportedDuringARound(t *testing.T) {
 	for _, local := range []uint64{1, 2} {
 		c.repl.ReportBadBlock(node, &commonpb.BlockID{Container: id, Local: local})
 	}
-	planned := &planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: node}, Container: id, Locals: []uint64{1}}
+	planned := &planner.Step{Kind: evaluation.Repair, Node: node, Container: id, Locals: []uint64{1}}
 	if err := c.repl.do(t.Context(), c.now, planned); err != nil {
 		t.Fatal(err)
 	}

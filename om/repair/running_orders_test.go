@@ -30,7 +30,7 @@ func TestCopiesWithProgressAreNotLate(t *testing.T) {
 	reg.Put(&ompb.NodeInfo{Node: node})
 	r := newManager(&cfg, zerolog.Nop(), view, reg, fleet.NewOrders(nil), nil, nil)
 	r.now = clock
-	r.running.tasks[replicaKey{1, "dn1"}] = &task{Step: planner.Step{Action: evaluation.Action{Kind: evaluation.Copy, Node: "dn1"}}, lastProgress: now, withdraw: func() {}}
+	r.running.tasks[replicaKey{1, "dn1"}] = &task{Kind: evaluation.Copy, Node: "dn1", lastProgress: now, withdraw: func() {}}
 	wait := func() {
 		now = now.Add(orderTimeout/2 + time.Second)
 		view.Heartbeat(&dnpb.Heartbeat{Node: node})
@@ -57,7 +57,7 @@ func TestCheckWithoutAnAnswerIsRepeated(t *testing.T) {
 	cfg := DefaultConfig()
 	view := fleet.NewView(fleet.DefaultConfig(), time.Now)
 	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
-	repair := planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}, Check: &planner.Check{Urgent: true}}
+	repair := planner.Step{Kind: evaluation.Repair, Node: "dn1", Check: &planner.Check{Urgent: true}}
 	m.running.tasks[replicaKey{1, "dn1"}] = &task{Step: repair, withdraw: func() {}}
 	m.running.expire(time.Now())
 	if k := m.damage.pendingCheck(1); k == nil {
@@ -75,7 +75,7 @@ func TestAComparisonDoesNotAcquitLostBlocks(t *testing.T) {
 	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
 	m.missing.recordRepair(1, nil, []uint64{7})
 	at := replicaKey{1, "dn1"}
-	m.running.tasks[at] = &task{Step: planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}}}
+	m.running.tasks[at] = &task{Kind: evaluation.Repair, Node: "dn1"}
 	m.running.succeeded(at, m.running.tasks[at])
 	if bad := m.running.badBlocks()[at]; !slices.Equal(bad, []uint64{7}) {
 		t.Errorf("the blocks %v will be read again, want the lost one", bad)
@@ -91,8 +91,8 @@ func TestAnIntactShardDoesNotAcquitLostBlocks(t *testing.T) {
 	fetch := func(node string) (replicaKey, *task) {
 		view.Heartbeat(&dnpb.Heartbeat{Node: &commonpb.Node{Id: node}})
 		at, scheme := replicaKey{1, node}, ompb.Scheme{Data: 2, Parity: 2}
-		m.running.tasks[at] = &task{Step: planner.Step{Container: 1, Check: &planner.Check{Backup: &commonpb.Node{}},
-			Action: evaluation.Action{Kind: evaluation.Repair, Node: node, Encoding: scheme.Encoding()}}}
+		m.running.tasks[at] = &task{Container: 1, Check: &planner.Check{Backup: &commonpb.Node{}},
+			Kind: evaluation.Repair, Node: node, Encoding: scheme.Encoding()}
 		return at, m.running.tasks[at]
 	}
 	at, order := fetch("damaged")

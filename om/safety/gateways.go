@@ -161,7 +161,7 @@ func (c *Census) AddGateways(gateways []Server) {
 // newService returns the rule that a minimum number of the given servers must keep running. outage tells the operator
 // what would happen otherwise.
 func newService(servers []Server, minimum int, outage string) Service {
-	service := Service{Group: Group{Need: minimum}, Outage: outage}
+	service := Service{Need: minimum, Outage: outage}
 	// Services are checked by the same code as data, so each server counts as one copy of the service.
 	for _, server := range servers {
 		service.Copies = append(service.Copies, Copy{server.ID, Good})

@@ -29,7 +29,7 @@ import (
 func TestUndoScenarios(t *testing.T) {
 	script.Run(t, "testdata/undo/*.txt", func(t *testing.T) script.Interpreter {
 		m := undoMachine(t)
-		return (&undoScenario{interpreter: interpreter{machine: m}, start: atIndex(m.index)}).run
+		return (&undoScenario{machine: m, start: atIndex(m.index)}).run
 	})
 }
 

@@ -245,8 +245,7 @@ func (a *Control) uploadAsObject(r *request.Request, resource *request.Resource,
 		return nil, err
 	}
 	return &client.Object{
-		ObjectInfo: client.ObjectInfo{Key: upload.Key, Owner: upload.Owner},
-		Bucket:     client.Bucket{Owner: bucketOwner},
+		Key: upload.Key, Owner: upload.Owner, Bucket: client.Bucket{Owner: bucketOwner},
 	}, nil
 }
 
@@ -265,7 +264,7 @@ func (a *Control) AllowNew(r *request.Request, resource *request.Resource, need 
 
 	// The object cannot be looked up yet, so describe it as it will be: new, and owned by the caller.
 	need.isNew = true
-	need.Object = &client.Object{ObjectInfo: client.ObjectInfo{Key: r.Key, Owner: r.CallerName()}, Bucket: bucket}
+	need.Object = &client.Object{Key: r.Key, Owner: r.CallerName(), Bucket: bucket}
 	return a.Decide(r, resource, need)
 }
 

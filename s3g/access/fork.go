@@ -25,7 +25,7 @@ func (a *Control) AllowFork(r *request.Request, resource *request.Resource, sour
 	// onObjectsOf returns the permission for an action on all objects of one owner, which a placeholder stands for.
 	ref.Key = authz.AnyKey
 	onObjectsOf := func(action, owner string) Need {
-		placeholder := &client.Object{ObjectInfo: client.ObjectInfo{Key: ref.Key, Owner: owner}, Bucket: source}
+		placeholder := &client.Object{Key: ref.Key, Owner: owner, Bucket: source}
 		return Need{Action: action, Bucket: source, Ref: ref, Object: placeholder, everyKey: true}
 	}
 	if err := a.Decide(r, resource, onObjectsOf("s3:GetObject", source.Owner)); err != nil {

@@ -79,7 +79,7 @@ func (s *Service) checkDeleteEntries(r *request.Request, on *request.Resource,
 		if refusal == nil {
 			refusal = s.allowDeletion(r, on, &key)
 		}
-		outcomes[i] = request.Deletion{Deleted: s3xml.Deleted{Key: *entry.Key, VersionID: key.VersionID}, Err: refusal}
+		outcomes[i] = request.Deletion{Key: *entry.Key, VersionID: key.VersionID, Err: refusal}
 		if refusal == nil {
 			allowedKeys = append(allowedKeys, key)
 		}

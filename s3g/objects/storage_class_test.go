@@ -23,7 +23,7 @@ func TestClasses(t *testing.T) {
 		{"", "ONEZONE_IA"}: true, {"", "STANDARD_IA"}: false, {"", "REDUCED_REDUNDANCY"}: true,
 		{"REDUCED_REDUNDANCY", ""}: true,
 	} {
-		from := &client.Object{ObjectInfo: client.ObjectInfo{Meta: client.Meta{StorageClass: pair[0]}}}
+		from := &client.Object{Meta: client.Meta{StorageClass: pair[0]}}
 		if classes.canShareBlocks(from, &client.Bucket{}, pair[1]) != want {
 			t.Errorf("a copy from %q to %q shares blocks: %v", pair[0], pair[1], !want)
 		}

@@ -22,7 +22,7 @@ func TestWhichRulesAreAccepted(t *testing.T) {
 	kms := func(value string) string {
 		return in("SourceSelectionCriteria", status("SseKmsEncryptedObjects", value))
 	}
-	targets := []client.Target{{ID: 1, TargetAddress: client.TargetAddress{Bucket: "copy"}}}
+	targets := []client.Target{{ID: 1, Bucket: "copy"}}
 	for rule, want := range map[string]string{
 		on + to + end:                                       "prefix ",
 		on + prefix + to + end:                              "prefix p/",

@@ -409,7 +409,7 @@ func TestMergedChangesLoseNothing(t *testing.T) {
 func TestPartsCoverAHugeObject(t *testing.T) {
 	for _, size := range []int64{maxPut + 1, 2 * maxPut, 3*maxPut - 1} {
 		left := size
-		for _, part := range (&version{Version: s3client.Version{Size: size}}).parts(nil) {
+		for _, part := range (&version{Size: size}).parts(nil) {
 			left -= part.Size
 		}
 		if left != 0 {

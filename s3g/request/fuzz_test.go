@@ -24,7 +24,7 @@ func FuzzConditions(f *testing.F) {
 				h["X-Amz-Copy-Source-"+name] = []string{v}
 			}
 		}
-		o := &client.Object{ObjectInfo: client.ObjectInfo{Modified: time.Unix(1e9, 0), ETag: "a"}}
+		o := &client.Object{Modified: time.Unix(1e9, 0), ETag: "a"}
 		if failed := FailedCondition(ReadConditions(h, "", time.Unix(2e9, 0)), o); failed == "" && none != "" && matchesAny(Etags([]string{none}), o.ETag) {
 			t.Errorf("If-None-Match %q let %q through", none, o.ETag)
 		}

@@ -42,7 +42,7 @@ func TestMarshal(t *testing.T) {
 			"<ListBucketResult" + ns + "><Name>b</Name><Prefix></Prefix><ContinuationToken></ContinuationToken><NextContinuationToken>n</NextContinuationToken><KeyCount>0</KeyCount><MaxKeys>0</MaxKeys><IsTruncated>true</IsTruncated>" +
 				"<Contents><Key>k�</Key><LastModified>2026-11-23T01:09:11.123Z</LastModified><ETag>&quot;e&quot;</ETag><Size>5</Size><Owner><ID>o</ID><DisplayName>d</DisplayName></Owner><StorageClass>STANDARD</StorageClass></Contents>" +
 				"<CommonPrefixes><Prefix>p/</Prefix></CommonPrefixes></ListBucketResult>"},
-		{"part", &s3xml.CopyPartResult{LastModified: when, ETag: `"e"`, Checksums: s3xml.Checksums{ChecksumCRC32: "c"}},
+		{"part", &s3xml.CopyPartResult{LastModified: when, ETag: `"e"`, ChecksumCRC32: "c"},
 			"<CopyPartResult" + ns + "><LastModified>2026-11-23T01:09:11.123Z</LastModified><ETag>&quot;e&quot;</ETag><ChecksumCRC32>c</ChecksumCRC32></CopyPartResult>"},
 		{"uploads", &s3xml.ListMultipartUploadsResult{Bucket: "b", Uploads: []s3xml.Upload{{Key: "k", UploadID: "u"}}},
 			"<ListMultipartUploadsResult" + ns + "><Bucket>b</Bucket><KeyMarker></KeyMarker><UploadIdMarker></UploadIdMarker><MaxUploads>0</MaxUploads><IsTruncated>false</IsTruncated>" +

@@ -54,12 +54,14 @@ func (s *Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner 
 // describeDocument makes up the metadata of system.xml or capacity.xml. Neither document is stored: ReadObject later
 // generates the content from this metadata alone.
 func (s *Store) describeDocument(ctx context.Context, bucket client.Bucket, key string) (client.Object, error) {
-	object := client.Object{Bucket: bucket}
-	object.Generation = notStored // tells ReadObject that this is not a stored object
-	object.Key = key
-	object.Owner = bucket.Owner
-	object.Modified = time.Now()
-	object.ETag = etagPrefix
+	object := client.Object{
+		Bucket:     bucket,
+		Generation: notStored, // tells ReadObject that this is not a stored object
+		Key:        key,
+		Owner:      bucket.Owner,
+		Modified:   time.Now(),
+		ETag:       etagPrefix,
+	}
 	object.Meta.Headers = map[string]string{"Content-Type": "application/xml"}
 
 	if key == capacityKey {

@@ -94,7 +94,7 @@ func (s *Set) draftFirstLabels(disks []*Disk) {
 		id := newID()
 		// The new label keeps the reservation for later runs. Of the state, it needs only the store's id for now: the
 		// commit fills in the rest.
-		disk.label = label{Disk: id, Reserved: oldLabel.Reserved, state: state{Store: first.Store}}
+		disk.label = label{Disk: id, Reserved: oldLabel.Reserved, Store: first.Store}
 		first.Members = append(first.Members, s.refreshedMember(disk, Member{ID: id}))
 	}
 	s.consensus.state = first

@@ -209,7 +209,7 @@ func (s *Set) join(ctx context.Context, disk *Disk, replacedID string) error {
 	joining, formerID := s.newMemberFor(disk) // formerID is "" unless this disk has been a member before
 
 	// The label only identifies the disk for now. updateState completes it, and writes it to the disk.
-	disk.label = label{Disk: joining.ID, state: state{Store: s.committed().Store}}
+	disk.label = label{Disk: joining.ID, Store: s.committed().Store}
 	if err := s.giveKeysAndID(ctx, disk, joining.ID); err != nil {
 		return err
 	}

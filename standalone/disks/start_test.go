@@ -272,7 +272,7 @@ func TestUnmountedFolderWithoutALabelDoesNotJoin(t *testing.T) {
 
 func TestWhichEmptyFoldersAreFilled(t *testing.T) {
 	folder := func(path, mount string, device uint64) *Disk {
-		return &Disk{contents: contents{resolved: path, mount: mount, device: device}}
+		return &Disk{resolved: path, mount: mount, device: device}
 	}
 	const first = 1 << 60 // no real device has such a number
 	others, members := []*Disk{folder("/a/data", "/a", first)}, []Member{{Mount: "/a"}, {Mount: "/b"}}

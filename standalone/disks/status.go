@@ -118,7 +118,7 @@ func hardToFindDisks(members []Member, losses int) (paths []string) {
 // describeUnused returns the status of a folder that the store does not use. reason is the error that keeps the folder
 // out of use.
 func describeUnused(folder *Disk, reason error, current state) Info {
-	info := Info{Member: Member{Path: folder.Path}, Trouble: reason}
+	info := Info{Path: folder.Path, Trouble: reason}
 
 	// A removed or read-only disk still has its data, so name its datanode. In other cases, a goroutine may still be
 	// examining the folder, and folder.node must not be read.

@@ -43,7 +43,7 @@ func (s *search) subset(mask int) (ids []string) {
 
 // run returns the first history with up to depth proposals that breaks the invariant of consensus, "" if there is none.
 func (s *search) run(members, depth int) string {
-	first := state{version: version{Generation: 1}, InUse: s.subset(1<<members - 1)}
+	first := state{Generation: 1, InUse: s.subset(1<<members - 1)}
 	for _, id := range first.InUse {
 		first.Members = append(first.Members, Member{ID: id})
 	}

@@ -20,8 +20,8 @@ func topologyOf(hosts string) (topology Topology) {
 // answerOf parses "HOST TOPOLOGY PROPERTY...". Members have their oms on a, b and c.
 func answerOf(text string) answer {
 	words := strings.Fields(text)
-	a := answer{from: Machine{Host: words[0], Port: 9000}}
-	a.Greeting = Greeting{Host: words[0], Topology: topologyOf(words[1]), Credentials: "right"}
+	a := answer{from: Machine{Host: words[0], Port: 9000},
+		Greeting: Greeting{Host: words[0], Topology: topologyOf(words[1]), Credentials: "right"}}
 	for _, word := range words[2:] {
 		switch name, value, _ := strings.Cut(word, "="); name {
 		case "member":

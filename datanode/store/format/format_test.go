@@ -263,7 +263,7 @@ func TestCutAnywhere(t *testing.T) {
 
 func FuzzParseRecord(f *testing.F) {
 	log, offs := build(eachSynced, append(three(), data(4, 0, make([]byte, 300)), entry{Record: format.NewDelete([]uint64{1, 2})},
-		entry{Record: format.Record{Type: format.Mark}}, entry{Record: format.NewCommit(4, format.Manifest{})})...)
+		entry{Type: format.Mark}, entry{Record: format.NewCommit(4, format.Manifest{})})...)
 	for _, off := range offs {
 		f.Add(log[off:min(int(off)+400, len(log))], off)
 	}

@@ -122,7 +122,7 @@ func versions(t *testing.T, f *fixture) {
 }
 
 func objectLocks(t *testing.T, f *fixture) {
-	_, err := f.put("k", "x", client.PutOptions{Protection: client.Protection{LegalHold: true}})
+	_, err := f.put("k", "x", client.PutOptions{LegalHold: true})
 	f.wants(err, ozerr.NoObjectLock)
 	lock := client.BucketChange{ObjectLock: &client.ObjectLock{Mode: "GOVERNANCE", Days: 1}}
 	_, err = f.SetBucket(f.ctx, client.S3Bucket(f.bucket), lock, "")
@@ -154,7 +154,7 @@ func objectLocks(t *testing.T, f *fixture) {
 	f.must(f.deleteOne(client.DeleteKey{Key: "k", VersionID: id, BypassGovernance: true}).Err)
 
 	far := time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC) // too late for nanoseconds in an int64
-	o, err = f.put("k", "x", client.PutOptions{Protection: client.Protection{Retention: &client.Retention{Mode: "COMPLIANCE", Until: far}}})
+	o, err = f.put("k", "x", client.PutOptions{Retention: &client.Retention{Mode: "COMPLIANCE", Until: far}})
 	f.must(err)
 	f.equal("far away", o.Retention.Until.Year() > 2200, true)
 }

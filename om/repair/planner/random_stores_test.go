@@ -134,8 +134,8 @@ func (s *store) checkAbsenceEvictsNothing() {
 			return status.LacksDisk(d.state)
 		})
 		usable := s.usable()
-		space := history.Space{Free: usable.Free}
-		space.Capacity = usable.Capacity
+		space := history.Space{Free: usable.Free,
+			Capacity: usable.Capacity}
 		space.BeforeAbsence = absences.Note(time.Now(), space, anyIsAbsent)
 		return max(space.ExcessBytes(historyBytes), historyBytes-min(historyBytes, space.StoreBudget()))
 	}

@@ -203,7 +203,7 @@ func (s *crowdSite) judge(v *visitor, isOverLimit bool) error {
 		}
 		return nil
 	}
-	stored := &visitor{visitorKind: visitorKind{method: "GET", isSigned: true}, key: v.key}
+	stored := &visitor{method: "GET", isSigned: true, key: v.key}
 	s.visit(stored, func() {})
 	if hasFinished && !bytes.Equal(stored.received, v.upload) {
 		return errors.New("the upload is not stored")
@@ -250,7 +250,7 @@ func TestNewcomersDoNotCutPublicDownloads(t *testing.T) {
 	var running sync.WaitGroup
 	for i := range 2 * crowdConnections {
 		running.Go(func() {
-			v := &visitor{visitorKind: visitorKind{method: "GET"}, key: "file", keepsAlive: i%2 == 0}
+			v := &visitor{method: "GET", key: "file", keepsAlive: i%2 == 0}
 			s.visit(v, func() {
 				answered <- struct{}{}
 				<-allHaveArrived

@@ -64,7 +64,7 @@ func TestCopyOfAStoreIsNotBackedUp(t *testing.T) {
 
 func TestRunTakesTheKeyOfMinIO(t *testing.T) {
 	key := "my-key:" + strings.Repeat("A", 43) + "="
-	s := &cli.Session{Environment: cli.Environment{Vars: []string{"MINIO_KMS_SECRET_KEY=" + key}}}
+	s := &cli.Session{Vars: []string{"MINIO_KMS_SECRET_KEY=" + key}}
 	settings, err := conf.Load(conf.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -86,7 +86,7 @@ func TestOMAddresses(t *testing.T) {
 		{"om3:6", "", "", "om3:6"},
 	}
 	for _, test := range tests {
-		s := &Session{Environment: Environment{Err: &bytes.Buffer{}}, om: test.om}
+		s := &Session{Err: &bytes.Buffer{}, om: test.om}
 		if test.define != "" {
 			s.defines = []string{test.define}
 		}

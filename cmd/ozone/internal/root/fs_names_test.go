@@ -25,7 +25,7 @@ func TestFSActsOnWhatWasNamed(t *testing.T) {
 	}
 	ozone("fs -mkdir -p /vol/bkt", 0, "")
 	for _, key := range []string{"logs", "logs/a", "in/x", "in//x", "in/y", "/rooted"} {
-		ref := client.KeyRef{BucketRef: client.BucketRef{Volume: "vol", Bucket: "bkt"}, Key: key}
+		ref := client.KeyRef{Volume: "vol", Bucket: "bkt", Key: key}
 		if _, err := c.PutObject(t.Context(), ref, strings.NewReader(key), client.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ func TestHiddenDatanodes(t *testing.T) {
 	store := ozonetest.Start(t, ozonetest.Datanodes(3), ozonetest.Set("hdds.datanode.hostname", "127.0.0.2"))
 	must(t, store.OMAddress(), "sh", "volume", "create", "vol1")
 	must(t, store.OMAddress(), "sh", "bucket", "create", "vol1/bucket1")
-	key := client.KeyRef{BucketRef: client.BucketRef{Volume: "vol1", Bucket: "bucket1"}, Key: "old"}
+	key := client.KeyRef{Volume: "vol1", Bucket: "bucket1", Key: "old"}
 	_, err := standalone.ClientOf(store).PutObject(t.Context(), key, strings.NewReader("x"), client.PutOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -386,7 +386,7 @@ func TestUndoDoesNotFillASwappedBucket(t *testing.T) {
 // beginUpload creates an upload with one part, and returns the function that completes it.
 func (w *compromise) beginUpload(user, key string) (complete func(user string)) {
 	w.Helper()
-	upload, err := w.c.CreateUpload(w.as(user), w.key(key), client.UploadOptions{Protection: client.Protection{LegalHold: true}})
+	upload, err := w.c.CreateUpload(w.as(user), w.key(key), client.UploadOptions{LegalHold: true})
 	w.must(nil, err)
 	ref := client.UploadRef{KeyRef: w.key(key), ID: upload.ID}
 	part, err := w.c.PutPart(w.as(user), ref, 1, strings.NewReader("part"), client.PutOptions{})

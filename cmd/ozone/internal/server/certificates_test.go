@@ -60,7 +60,7 @@ func TestCertificates(t *testing.T) {
 	writeCertificate(t, dir, "s3.example.com")
 	writeCertificate(t, filepath.Join(dir, "other"), "other.example.com")
 
-	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Home: home}}
+	s := &cli.Session{Err: io.Discard, Home: home}
 	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0"}, []string{t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func TestIncompleteCertificates(t *testing.T) {
 		t.Errorf("without a key: got error %q, want it to contain %q", err, keyFile)
 	}
 	var output strings.Builder
-	s := &cli.Session{Environment: cli.Environment{Err: &output}}
+	s := &cli.Session{Err: &output}
 	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0", certsDir: t.TempDir()}, []string{t.TempDir()})
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ import (
 // minioClient starts a server with these variables and returns a client of its administrator, and its address.
 func minioClient(t *testing.T, vars ...string) (*minio.Client, string, func() error) {
 	t.Helper()
-	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Vars: append(vars, "MINIO_DEFAULT_BUCKETS=bucket:download")}}
+	s := &cli.Session{Err: io.Discard, Vars: append(vars, "MINIO_DEFAULT_BUCKETS=bucket:download")}
 	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0"}, []string{t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
@@ -233,7 +233,7 @@ func TestDefaultPasswordIsOfNoUseToForeignPages(t *testing.T) {
 		{"mini.s3g.cors.origins=*", foreign, true},
 		{"mini.s3g.root.secret.key=a-chosen-password", foreign, true},
 	} {
-		s := &cli.Session{Environment: cli.Environment{Err: io.Discard}}
+		s := &cli.Session{Err: io.Discard}
 		store, err := start(t.Context(), s, testConfig(t, c.setting), options{address: "127.0.0.1:0"}, []string{t.TempDir()})
 		if err != nil {
 			t.Fatal(err)
@@ -274,7 +274,7 @@ func TestFoldersOfARepository(t *testing.T) {
 
 // An empty folder that is made in the data directory while the server runs becomes a bucket.
 func TestNewFolder(t *testing.T) {
-	s, dir := &cli.Session{Environment: cli.Environment{Err: io.Discard}}, t.TempDir()
+	s, dir := &cli.Session{Err: io.Discard}, t.TempDir()
 	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0"}, []string{dir})
 	if err != nil {
 		t.Fatal(err)

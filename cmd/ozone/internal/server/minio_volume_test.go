@@ -65,7 +65,7 @@ func (v *volume) Write(line []byte) (int, error) {
 func (v *volume) start(defines ...string) error {
 	v.stop()
 	variables := []string{"MINIO_ROOT_USER=" + cmp.Or(v.root, "admin"), "MINIO_ROOT_PASSWORD=admin-example"}
-	s := &cli.Session{Environment: cli.Environment{Err: v, Vars: variables}}
+	s := &cli.Session{Err: v, Vars: variables}
 	c, err := start(v.Context(), s, testConfig(v.T, defines...), options{address: v.address}, []string{v.dir})
 	if err == nil {
 		watch := func(ctx context.Context) { watchMinIOFiles(ctx, c.Client(), v.dir) }

@@ -179,9 +179,9 @@ func TestServe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &cli.Session{Environment: cli.Environment{Err: output, Vars: []string{
+		s := &cli.Session{Err: output, Vars: []string{
 			"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=12345678", "MINIO_DEFAULT_BUCKETS=private;shared:download", "MINIO_SCANNER_SPEED=slow",
-		}}}
+		}}
 		o := options{address: "127.0.0.1:0", consoleAddress: "127.0.0.1:0", flagWarnings: []string{"--compat has no effect"}}
 		c, err := start(t.Context(), s, testConfig(t), o, []string{dir})
 		if err != nil {
@@ -235,7 +235,7 @@ func checkServer(t *testing.T, c *standalone.Cluster) {
 
 // A restore into ~/.ozone/local creates that folder for the group, and advises "ozone server".
 func TestOzoneFolderIsPrivate(t *testing.T) {
-	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Home: t.TempDir()}}
+	s := &cli.Session{Err: io.Discard, Home: t.TempDir()}
 	dir := filepath.Join(s.Home, ".ozone", "local")
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		t.Fatal(err)
@@ -259,7 +259,7 @@ func TestOzoneFolderIsPrivateAfterAFailedStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Home: t.TempDir()}}
+	s := &cli.Session{Err: io.Discard, Home: t.TempDir()}
 	dir := filepath.Join(s.Home, ".ozone", "data")
 	_, err = start(t.Context(), s, testConfig(t), options{address: taken.Addr().String()}, []string{dir})
 	if ozerr.CodeOf(err) != "ADDRESS_IN_USE" {
@@ -279,7 +279,7 @@ func TestAddressInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	s := &cli.Session{Environment: cli.Environment{Err: io.Discard}}
+	s := &cli.Session{Err: io.Discard}
 	o := options{address: taken.Addr().String()}
 	_, err = start(t.Context(), s, testConfig(t), o, []string{t.TempDir()})
 	if ozerr.CodeOf(err) != "ADDRESS_IN_USE" {

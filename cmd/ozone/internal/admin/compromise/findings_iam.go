@@ -255,7 +255,7 @@ func (e entity) recreationCommands() []string {
 // asNewlyCreated returns the part of e that creationCommand restores: the name and the path, the trust policy if e is a
 // role, and the content if e is a policy.
 func (e entity) asNewlyCreated() entity {
-	return entity{Identity: iam.Identity{Path: e.Path, Name: e.Name, Trust: e.PermanentTrust()}, policy: e.policy}
+	return entity{Path: e.Path, Name: e.Name, Trust: e.PermanentTrust(), policy: e.policy}
 }
 
 // creationCommand returns the AWS CLI command that creates an IAM entity, or "" if there is none for its kind.

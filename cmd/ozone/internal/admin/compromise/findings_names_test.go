@@ -24,7 +24,7 @@ func TestOrderOfRenamings(t *testing.T) {
 		var pending []renaming
 		for word := range strings.FieldsSeq(users) {
 			name, earlier, isRenamed := strings.Cut(word, ">")
-			user := entity{stableID: name, Identity: iam.Identity{Kind: iam.User, Name: name}}
+			user := entity{stableID: name, Kind: iam.User, Name: name}
 			names.add(user)
 			if isRenamed {
 				pending = append(pending, renaming{entity: user, earlier: earlier})
