@@ -73,6 +73,9 @@ func TestRecordedClients(t *testing.T) {
 					return // the following requests depend on this one
 				}
 			}
+			if err := lines.Err(); err != nil {
+				t.Fatal(err)
+			}
 		})
 	}
 }

@@ -25,9 +25,6 @@ func main() {
 	cmd.AddAnalyzers(stylecheck.Analyzers...)
 	cmd.AddAnalyzers(unused.Analyzer)
 	for _, a := range vet.Suite {
-		if a.Name == "scannererr" || a.Name == "sqlrowserr" { // the vet of Go 1.26 does not have them yet
-			continue
-		}
 		if a.Name == "buildtag" || a.Name == "directive" {
 			a.Run = withIgnoredFiles(a.Run)
 		}

@@ -17,11 +17,12 @@ func (s *session) newUserCommand() *cobra.Command {
 		"Create a user, or change the secret key; without one in the arguments it is read from standard input",
 		func(ctx context.Context, a *adminAPI, args []string) error {
 			// args holds what follows ALIAS. The keys that it lacks come from standard input, one on each line.
-			if len(args) == 0 {
-				args = s.readTwoLines()
-			} else if len(args) == 1 {
-				secretKey := s.readTwoLines()[0]
-				args = append(args, secretKey)
+			if len(args) < 2 {
+				keys, err := s.readTwoLines()
+				if err != nil {
+					return err
+				}
+				args = append(args, keys...)
 			}
 			user := map[string]string{"secretKey": args[1], "status": "enabled"}
 			err := a.sendEncrypted(ctx, http.MethodPut, "add-user", url.Values{"accessKey": {args[0]}}, user, nil)

@@ -170,7 +170,11 @@ func (s *session) newAliasSetCommand(name string) *cobra.Command {
 		func(ctx context.Context, args []string) error {
 			a.URL = strings.TrimRight(args[1], "/")
 			if len(args) == 2 {
-				args = append(args, s.readTwoLines()...)
+				keys, err := s.readTwoLines()
+				if err != nil {
+					return err
+				}
+				args = append(args, keys...)
 			}
 			if len(args) != 4 {
 				return errors.New("an access key needs a secret key")
@@ -186,7 +190,7 @@ func (s *session) newAliasSetCommand(name string) *cobra.Command {
 }
 
 // readTwoLines returns the first two lines of standard input, trimmed, with "" for a missing line.
-func (s *session) readTwoLines() []string {
+func (s *session) readTwoLines() ([]string, error) {
 	keys := make([]string, 2)
 	lines := bufio.NewScanner(s.in)
 	for i := range keys {
@@ -194,7 +198,10 @@ func (s *session) readTwoLines() []string {
 			keys[i] = strings.TrimSpace(lines.Text())
 		}
 	}
-	return keys
+	if err := lines.Err(); err != nil {
+		return nil, fmt.Errorf("cannot read the keys from standard input: %w", err)
+	}
+	return keys, nil
 }
 
 // setAlias saves the alias if the store accepts its keys. Scripts repeat the command until the
