@@ -22,8 +22,7 @@ func TestUploadMovesOnlyToALeaseWithFewerSlowNodes(t *testing.T) {
 		}
 		for second := 0; second < 60 && len(c.Outliers().Slow()) < len(slow); second++ {
 			c.Outliers().Begin(outlier.Source{Node: w.nodes[4].node.Id, Kind: outlier.Writes}).End(1<<20, true)
-			time.Sleep(time.Second) // of the simulated clock
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 		}
 		if got := c.Outliers().Slow(); !slices.Equal(got, slow) {
 			t.Fatalf("slow nodes: got %v, want %v", got, slow)

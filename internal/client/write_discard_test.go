@@ -72,8 +72,7 @@ func TestCanceledCommitBlamesNoReplica(t *testing.T) {
 		if <-result == nil {
 			t.Error("the canceled upload has succeeded")
 		}
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if len(w.reports) != 0 {
 			t.Errorf("got the reports %v, want none", w.reports)
 		}

@@ -26,8 +26,7 @@ func Skip(d time.Duration, networks ...*Network) {
 	timers := simulatedTimers()
 	synctest.Wait()
 	for timers.anyDueBy(time.Now().Add(idleFor).UnixNano()) {
-		time.Sleep(idleFor)
-		synctest.Wait()
+		synctest.Sleep(idleFor)
 	}
 	for _, n := range networks {
 		n.postponeDeadlines(d)
