@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"errors"
 	"io"
 	"time"
 )
@@ -18,6 +19,8 @@ const (
 // connection open.
 const maxKeepAliveRest = 256 << 10
 
+var errNotDrained = errors.New("the client may still be sending")
+
 // linger reads and discards what refused clients still send, on at most cap(slots) connections
 // at a time. Further connections are closed at once.
 type linger struct {
@@ -34,31 +37,34 @@ func newLinger(cfg Config) *linger {
 // closeWriteAndDrain ends the sending half of a connection and reads until the client closes its half.
 func (l *linger) closeWriteAndDrain(c socket) {
 	_ = c.CloseWrite() // fails only if the client has gone
-	l.drain(c, c.SetReadDeadline)
+	_ = l.drain(c, c.SetReadDeadline) // the connection is closed in any case
 }
 
 // drain discards what the client of a refused request still sends, because closing the connection now could make the
-// client lose the response. It reports whether it has reached the end of r. It gives up after lingerTime, after
+// client lose the response. It returns nil if it has reached the end of r. It gives up after lingerTime, after
 // lingerBytes, or when the client is silent for l.idle. setDeadline sets the read deadline of r.
-func (l *linger) drain(r io.Reader, setDeadline func(time.Time) error) bool {
+func (l *linger) drain(r io.Reader, setDeadline func(time.Time) error) error {
 	select {
 	case l.slots <- struct{}{}:
 		defer func() { <-l.slots }()
 	default: // too many connections linger already
-		return false
+		return errNotDrained
 	}
 	end := time.Now().Add(lingerTime)
 	buf := make([]byte, 16<<10)
 	for left := lingerBytes; left > 0; {
 		now := time.Now()
 		if now.After(end) || setDeadline(now.Add(l.idle)) != nil {
-			return false
+			return errNotDrained
 		}
 		n, err := r.Read(buf)
 		left -= n
+		if err == io.EOF {
+			return nil
+		}
 		if err != nil {
-			return err == io.EOF
+			return err
 		}
 	}
-	return false
+	return errNotDrained
 }

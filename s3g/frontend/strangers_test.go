@@ -94,6 +94,38 @@ func TestRefusedHeadsDoNotWaitForTheBody(t *testing.T) {
 	}
 }
 
+// The plain connection has the same test in withstore.
+func TestRefusedUploadOverTLSNeedNotWaitForContinue(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.HTTPAddress = ""
+	cfg.MaxConnections = 100
+	cfg.StallTimeout = time.Hour
+	cfg.HTTPSAddress = "127.0.0.1:0"
+	cfg.CertFile, cfg.KeyFile = certs.Write(t, t.TempDir(), 1)
+	admission := &Admission{linger: newLinger(cfg)}
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body := admission.NewBody(w, r)
+		w.WriteHeader(http.StatusForbidden)
+		body.Finish()
+	})
+	s, err := Open(cfg, admission, handler, func(bool) {}, zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+
+	c := connectTLS(t, s)
+	const head = "PUT /b/k HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 20000000\r\n\r\n"
+	if _, err := c.Write(append([]byte(head), make([]byte, 20_000_000)...)); err != nil {
+		t.Fatal(err)
+	}
+	const want = "HTTP/1.1 403"
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(c, got); string(got) != want {
+		t.Errorf("response = %q, %v, want %q", got, err, want)
+	}
+}
+
 func TestLongClientHello(t *testing.T) {
 	s, _ := serveStrangers(t, 100)
 	for protocols, isAccepted := range map[int]bool{500: true, 1000: false} {
