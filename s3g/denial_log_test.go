@@ -80,6 +80,39 @@ func TestLogsShowKeysThatLookLikeLinks(t *testing.T) {
 	}
 }
 
+// A link that has become a part of a key still works for a reader of the logs, whatever has become of the request.
+func TestLogsHideLinksInKeysOfAllRequests(t *testing.T) {
+	var log syncBuffer
+	settings := standalone.FixtureSettings()
+	delete(settings, "mini.s3g.audit.file")
+	store := startWithLog(t, settings, zerolog.New(&log).Level(zerolog.DebugLevel))
+	s3 := s3raw.New(store.Endpoint())
+	s3.Sign = s3raw.SignAs(standalone.FixtureAccessKey, standalone.FixtureSecretKey)
+	s3.MustPut(t, "/bucket", nil)
+	for _, query := range []string{
+		"X-Amz-Signature%3Dprivate", "X-Amz-Security-Token%3Dprivate", "Signature%3Dprivate%26Expires%3D1",
+		"Expires%3D1%26Signature%3Dprivate", "Expires%253D1%2526Signature%253Dprivate",
+		"Expires%3D1%26amp%3BSignature%3Dprivate",
+	} {
+		if err := s3.Do(t.Context(), "GET", "/bucket/k%3F"+query, nil).Expect(404); err != nil {
+			t.Error(err)
+		}
+		s3.MustPut(t, "/bucket/k%3F"+query, nil)
+	}
+	if err := store.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	if !strings.Contains(log.String(), "bucket/k?X-Amz-Signature=…") {
+		t.Error("the log lacks the requests")
+	}
+	for line := range strings.Lines(log.String()) {
+		if strings.Contains(line, "=private") || strings.Contains(line, "3Dprivate") {
+			t.Errorf("a secret is in the log: %s", line)
+		}
+	}
+}
+
 func startWithLog(t *testing.T, settings map[string]string, log zerolog.Logger) *standalone.Cluster {
 	options := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default(), Log: log}
 	if err := options.Conf.SetDefaults(settings); err != nil {
