@@ -22,7 +22,7 @@ func PrintHelp(cmd *cobra.Command) error {
 			fmt.Fprintf(w, "Also called: %s\n", strings.Join(cmd.Aliases, ", "))
 		}
 	}
-	if cmd.HasParent() && cmd.LocalNonPersistentFlags().HasAvailableFlags() {
+	if cmd.LocalNonPersistentFlags().HasAvailableFlags() {
 		fmt.Fprintf(w, "\nFlags:\n%s", FlagUsages(cmd.LocalNonPersistentFlags()))
 	}
 	fmt.Fprintf(w, "\nFlags of every command:\n%s", FlagUsages(cmd.Root().PersistentFlags()))

@@ -76,6 +76,7 @@ func (s *session) newRootCommand() *cobra.Command {
 		s.newDiffCommand(), s.newTreeCommand(), s.newUndoCommand(), s.newWatchCommand(), s.newCORSCommand())
 	cli.AddUnsupported(root, adviceForCommands())
 	root.Version = version.Get().Version
+	root.SetUsageFunc(cli.PrintHelp)
 	root.SilenceErrors = true
 	root.SilenceUsage = true
 	root.CompletionOptions.DisableDefaultCmd = true
