@@ -36,7 +36,7 @@ func newLinger(cfg Config) *linger {
 
 // closeWriteAndDrain ends the sending half of a connection and reads until the client closes its half.
 func (l *linger) closeWriteAndDrain(c socket) {
-	_ = c.CloseWrite() // fails only if the client has gone
+	_ = c.CloseWrite()                // fails only if the client has gone
 	_ = l.drain(c, c.SetReadDeadline) // the connection is closed in any case
 }
 
