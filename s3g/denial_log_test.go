@@ -98,6 +98,10 @@ func TestLogsHideLinksInKeysOfAllRequests(t *testing.T) {
 			t.Error(err)
 		}
 		s3.MustPut(t, "/bucket/k%3F"+query, nil)
+		copied := s3.Do(t.Context(), "PUT", "/bucket/copy", nil, "X-Amz-Copy-Source", "/bucket/k%3F"+query)
+		if err := copied.Expect(200); err != nil {
+			t.Error(err)
+		}
 	}
 	if err := store.Close(); err != nil {
 		t.Fatal(err)

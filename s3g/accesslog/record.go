@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/redact"
 )
 
 // Record is one request to a bucket, with the fields of
@@ -43,7 +45,7 @@ func (r *Record) appendTo(b []byte) []byte {
 	b = appendField(b, r.Bucket)
 	b = append(r.Time.UTC().AppendFormat(b, timeFormat), ' ')
 	for _, s := range [...]string{r.RemoteIP, r.Requester, r.RequestID, r.Operation,
-		(&url.URL{Path: r.Key}).EscapedPath()} {
+		(&url.URL{Path: redact.Text(r.Key)}).EscapedPath()} {
 		b = appendField(b, s)
 	}
 	b = appendQuoted(b, r.Request)

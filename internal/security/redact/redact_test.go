@@ -31,6 +31,19 @@ func TestQuery(t *testing.T) {
 	}
 }
 
+func TestURL(t *testing.T) {
+	for raw, want := range map[string]string{
+		"/b/has_signature%3Dtrue/k":         "/b/has_signature%3Dtrue/k",
+		"/b/k?Signature=00&a=b":             "/b/k?Signature=-&a=b",
+		"/b/k%3FX-Amz-Signature%3D00":       "/b/k%3FX-Amz-Signature%3D…",
+		"/b/k%3FSignature%3D00?Signature=0": "/b/k%3FSignature%3D…?Signature=-",
+	} {
+		if got := URL(raw); got != want {
+			t.Errorf("%s: got %s, want %s", raw, got, want)
+		}
+	}
+}
+
 func TestError(t *testing.T) {
 	refused := errors.New("connection refused")
 	wrapped := fmt.Errorf("send: %w", &url.Error{Op: "Post", URL: "http://hook/?token=abc", Err: refused})

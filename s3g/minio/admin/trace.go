@@ -151,6 +151,7 @@ func traceEntry(o *request.Outcome) any {
 	w := o.Response
 	took := o.Took
 	type object = map[string]any
+	path := redact.Text(r.Received.URL.Path)
 	_, failure := o.Failure()
 	untilFirstByte := time.Duration(0)
 	if !w.Started.IsZero() {
@@ -158,11 +159,10 @@ func traceEntry(o *request.Outcome) any {
 	}
 	return object{
 		"type": traceTypeS3, "nodename": r.Received.Host, "funcname": "s3." + r.Operation(), "time": r.Start,
-		"path": r.Received.URL.Path,
-		"dur":  took, "error": failure,
+		"path": path, "dur": took, "error": redact.Text(failure),
 		"http": object{
 			"request": object{
-				"time": r.Start, "proto": r.Proto, "method": r.Method, "path": r.Received.URL.Path,
+				"time": r.Start, "proto": r.Proto, "method": r.Method, "path": path,
 				"rawquery": redact.Query(r.Received.URL.RawQuery), "headers": redact.Headers(r.Received.Header),
 				"client": r.Remote(),
 			},

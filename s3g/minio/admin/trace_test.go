@@ -3,6 +3,7 @@ package admin_test
 import (
 	"bufio"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -11,8 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
-// earlierLines returns what a new trace sends before its first live request.
-func earlierLines(t *testing.T, s3 *s3raw.Client, query string) (earlier []string) {
+// openTrace starts a trace, whose body the caller must close.
+func openTrace(t *testing.T, s3 *s3raw.Client, query string) *http.Response {
 	t.Helper()
 	now := time.Now().UTC()
 	credential := "any/" + now.Format("20060102") + "//s3/aws4_request"
@@ -22,6 +23,13 @@ func earlierLines(t *testing.T, s3 *s3raw.Client, query string) (earlier []strin
 	if err != nil {
 		t.Fatal(err)
 	}
+	return trace
+}
+
+// earlierLines returns what a new trace sends before its first live request.
+func earlierLines(t *testing.T, s3 *s3raw.Client, query string) (earlier []string) {
+	t.Helper()
+	trace := openTrace(t, s3, query)
 	defer func() { _ = trace.Body.Close() }()
 	s3.Do(t.Context(), "HEAD", "/photos/live-request", nil)
 	for lines := bufio.NewScanner(trace.Body); lines.Scan(); {
@@ -34,6 +42,28 @@ func earlierLines(t *testing.T, s3 *s3raw.Client, query string) (earlier []strin
 	}
 	t.Fatalf("the trace ended with the status %s before the live request", trace.Status)
 	return nil
+}
+
+func TestTraceHidesLinksInKeys(t *testing.T) {
+	s3 := s3raw.New(ozonetest.Start(t).Endpoint())
+	s3.MustPut(t, "/photos", nil)
+	trace := openTrace(t, s3, "")
+	defer func() { _ = trace.Body.Close() }()
+	const path = "/photos/a%3FX-Amz-Signature%3DCONFIDENTIAL"
+	s3.Do(t.Context(), "PUT", path, nil, "X-Amz-Copy-Source", path+"0") // the error names the missing source
+
+	lines := bufio.NewScanner(trace.Body)
+	for lines.Scan() {
+		if strings.Contains(lines.Text(), "CopyObject") {
+			break
+		}
+	}
+	if err := lines.Err(); err != nil {
+		t.Fatal(err)
+	}
+	if got := lines.Text(); strings.Contains(got, "CONFIDENTIAL") || !strings.Contains(got, "X-Amz-Signature=…") {
+		t.Errorf("got the line %q, want the key without its signature", got)
+	}
 }
 
 func TestConsoleTraceBeginsWithTheLastFailures(t *testing.T) {
