@@ -129,6 +129,47 @@ func startWithLog(t *testing.T, settings map[string]string, log zerolog.Logger) 
 	return store
 }
 
+// DeleteObjects has the status 200 even if it refuses a key, and no permission check knows about a lock.
+func TestRefusedKeyOfDeleteObjectsIsLogged(t *testing.T) {
+	var log syncBuffer
+	store := startWithLog(t, standalone.FixtureSettings(), zerolog.New(&log).Level(zerolog.InfoLevel))
+	s3 := s3raw.New(store.Endpoint())
+	s3.Sign = s3raw.SignAs(standalone.FixtureAccessKey, standalone.FixtureSecretKey)
+	created := s3.Do(t.Context(), "PUT", "/bucket", nil, "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	if err := created.Expect(200); err != nil {
+		t.Error(err)
+	}
+	ids := map[string]string{}
+	for _, hold := range []string{"ON", "OFF"} {
+		put := s3.Do(t.Context(), "PUT", "/bucket/key", nil,
+			"X-Amz-Object-Lock-Legal-Hold", hold, "Content-MD5", contentMD5(""))
+		deletion := "<Delete><Object><Key>absent</Key></Object><Object><Key>key</Key><VersionId>" +
+			put.Header.Get("X-Amz-Version-Id") + "</VersionId></Object></Delete>"
+		resp := s3.Do(t.Context(), "POST", "/bucket?delete", []byte(deletion), "Content-MD5", contentMD5(deletion))
+		if err := resp.Expect(200); err != nil {
+			t.Error(err)
+		}
+		ids[hold] = resp.Header.Get("X-Amz-Request-Id")
+	}
+	tooLong := "<Delete><Object><Key>" + strings.Repeat("k", 5000) + "</Key></Object></Delete>"
+	resp := s3.Do(t.Context(), "POST", "/bucket?delete", []byte(tooLong), "Content-MD5", contentMD5(tooLong))
+	if err := store.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	shortened := `KeyTooLongError: key "` + strings.Repeat("k", 1024) + `"`
+	if got := messagesWith(t, log.String(), resp.Header.Get("X-Amz-Request-Id"), shortened); got != "request" {
+		t.Errorf("with a key that is too long: got the lines %q, want one request:\n%s", got, log.String())
+	}
+	const reason = `AccessDenied: key "key": Access Denied because object protected by object lock`
+	if got := messagesWith(t, log.String(), ids["ON"], reason); got != "request" {
+		t.Errorf("with a legal hold: got the lines %q, want one request:\n%s", got, log.String())
+	}
+	if got := messagesWith(t, log.String(), ids["OFF"], ""); got != "" {
+		t.Errorf("without a legal hold: got the lines %q, want none:\n%s", got, log.String())
+	}
+}
+
 type denial struct {
 	id, reason string
 	skipsAudit bool

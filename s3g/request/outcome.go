@@ -115,6 +115,16 @@ func (o *Outcome) Failure() (code, reason string) {
 	return code, reason
 }
 
+// FirstRefusal returns the first key that DeleteObjects has refused, or nil. The status is 200 in both cases.
+func (o *Outcome) FirstRefusal() *Deletion {
+	for i, deletion := range o.Deletions {
+		if deletion.Err != nil {
+			return &o.Deletions[i]
+		}
+	}
+	return nil
+}
+
 // HasFailureStatus reports whether the status is that of a failure. A HEAD that finds nothing is none: mounts ask
 // whether a name exists before each new file, and the answer no would crowd out the real failures.
 func (o *Outcome) HasFailureStatus() bool {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -47,8 +46,7 @@ func hasFailed(o *request.Outcome) bool {
 	if o.Response.Status >= http.StatusMultipleChoices {
 		return o.HasFailureStatus()
 	}
-	wasRefused := func(d request.Deletion) bool { return d.Err != nil }
-	return o.Err != nil || o.Response.Abort || slices.ContainsFunc(o.Deletions, wasRefused)
+	return o.Err != nil || o.Response.Abort || o.FirstRefusal() != nil
 }
 
 // maxRowText is the length in bytes at which a text of a row is cut off. The longest key fits.
@@ -110,13 +108,11 @@ func summarize(o *request.Outcome, secure bool) traceRow {
 	if source := r.Header.Get("X-Amz-Copy-Source"); source != "" && o.Err != nil {
 		s.Reason = "Copying from " + source + ": " + s.Reason
 	}
-	for _, d := range o.Deletions { // DeleteObjects responds with 200 even if it refuses keys
-		if s.Code == "" && d.Err != nil {
-			s.Key = d.Key
-			s.NamesObject = d.Key != ""
-			s.Code = d.Err.Code
-			s.Reason = d.Err.Message
-		}
+	if d := o.FirstRefusal(); d != nil && s.Code == "" {
+		s.Key = d.Key
+		s.NamesObject = d.Key != ""
+		s.Code = d.Err.Code
+		s.Reason = d.Err.Message
 	}
 
 	caller := r.Caller
