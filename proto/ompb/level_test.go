@@ -1,7 +1,6 @@
 package ompb
 
 import (
-	"flag"
 	"os"
 	"slices"
 	"strings"
@@ -14,9 +13,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-var update = flag.Bool("update", false, "write "+firstRelease+"; allowed only until the first release")
-
-// firstRelease lists the fields of logged requests that need no feature level.
+// firstRelease lists the fields of logged requests that need no feature level. Never add to it: stores have logs at
+// the released levels, and a level that gained a field would have two meanings.
 const firstRelease = "testdata/first_release.txt"
 
 // TestLevels: a field of a logged request that the first release lacks must declare its level, or an om of the
@@ -37,11 +35,6 @@ func TestLevels(t *testing.T) {
 		t.Fatalf("only %d fields were found", len(undeclared))
 	}
 	slices.Sort(undeclared)
-	if *update {
-		if err := os.WriteFile(firstRelease, []byte(strings.Join(undeclared, "\n")+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
 	list, err := os.ReadFile(firstRelease)
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +42,7 @@ func TestLevels(t *testing.T) {
 	released := strings.Fields(string(list))
 	for _, name := range undeclared {
 		if !slices.Contains(released, name) {
-			t.Errorf("%s is new and declares no (level); until the first release, run this test with -update", name)
+			t.Errorf("%s is new and declares no (level); give it the level of the next release", name)
 		}
 	}
 }
