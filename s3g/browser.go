@@ -14,7 +14,7 @@ import (
 
 // admitsAnybody reports whether every web page knows credentials for the store.
 func (c *Config) admitsAnybody() bool {
-	return !c.Secure || c.RootSecretKey == identity.DefaultCredential || c.RootSecretKey == identity.FixtureSecret
+	return !c.Secure || c.RootSecretKey == identity.MinIOSecret || c.RootSecretKey == identity.FixtureSecret
 }
 
 // checkBrowser refuses requests with which a malicious web page could abuse the store through a visitor's browser.
@@ -62,7 +62,7 @@ func (g *gateway) checkCrossSite(r *request.Request, resource *request.Resource)
 	if harmlessRead || g.allowsPage(r, resource, origin) {
 		return nil
 	}
-	return s3err.AccessForbidden.Withf("This store is in open mode or has the default password, "+
+	return s3err.AccessForbidden.Withf("This store is in open mode or has a well-known password, "+
 		"so pages of other websites cannot use it. "+
 		"To allow it for pages from %s, add a CORS rule to the bucket, or set mini.s3g.cors.origins.", origin)
 }

@@ -63,11 +63,8 @@ func (m *clusterMember) publishGreeting(onDisks disks.Findings, keyFiles map[str
 }
 
 // hashRootCredentials returns a keyed hash of the root user's name and password, so that the machines can compare their
-// credentials without sending them. It returns "" if the user has set no password.
+// credentials without sending them.
 func (m *clusterMember) hashRootCredentials() string {
-	if !m.userSettings.IsSet(rootPasswordKey) {
-		return ""
-	}
 	name := m.userSettings.String("mini.s3g.root.access.key")
 	password := m.userSettings.String(rootPasswordKey)
 	hash := hmac.New(sha256.New, m.AdminKey)

@@ -1,5 +1,4 @@
-// A root password that an operator has replaced must not come back because a start lacks a setting, or because a
-// machine was off during the change.
+// A root password that an operator has replaced must not come back because a machine was off during the change.
 
 package standalone
 
@@ -13,37 +12,10 @@ import (
 
 const rootPasswordKey = "mini.s3g.root.secret.key"
 
-func (c *Cluster) lookUpRootPassword(ctx context.Context) (iam.RootPasswordPast, error) {
-	return iam.NewDirectory(c.client, time.Now).LookUpRootPassword(ctx, c.opts.Conf.String(rootPasswordKey))
-}
-
-// checkDefaultPassword refuses to start with the well-known default root password if the store last ran with another
-// password. Otherwise a forgotten setting would open the store to everybody.
-func (c *Cluster) checkDefaultPassword(ctx context.Context) error {
-	settings := c.opts.Conf
-	if !c.Secure() || settings.IsSet(rootPasswordKey) {
-		return nil
-	}
-	// The user has set no password, so the setting has its default value, if there is one.
-	if defaultPassword := settings.String(rootPasswordKey); defaultPassword == "" {
-		return nil
-	}
-
-	history, err := c.lookUpRootPassword(ctx)
-	if err != nil {
-		return err
-	}
-	if !history.DiffersFromLastStart {
-		return nil
-	}
-	return ozerr.New(ozerr.InvalidRequest, "this store has had a root password of its own, and the default "+
-		"credentials would open it to everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, to old or new values")
-}
-
 // checkPasswordNotReplaced returns an InvalidRequest error if this machine has a root password that the rest of the
 // cluster has replaced, for example while the machine was off. Its gateway would make the old password valid again.
 func (m *clusterMember) checkPasswordNotReplaced(ctx context.Context) error {
-	history, err := m.c.lookUpRootPassword(ctx)
+	history, err := iam.NewDirectory(m.c.client, time.Now).LookUpRootPassword(ctx, m.c.opts.Conf.String(rootPasswordKey))
 	if err != nil {
 		return err
 	}

@@ -160,7 +160,7 @@ func TestFireOnOneMachine(t *testing.T) {
 			out, "backup in "+usb)
 	}
 	check(t, store.Stop())
-	offline.Refuses("server --address 127.0.0.1:0 "+dir+"/trial", "set MINIO_ROOT_USER")
+	offline.Refuses("server --address 127.0.0.1:0 "+dir+"/trial", "MINIO_ROOT_USER")
 
 	check(t, os.MkdirAll(dir+"/new1/om/restoring", 0o700)) // as after a restore that was killed
 	for _, folders := range []string{"/new1", "/new{1...4}"} {

@@ -18,7 +18,7 @@ const serverOfFour = `
     image: %[2]s
     hostname: minio%[1]d
     command: server --console-address ":9001" http://minio{1...4}/data{1...2}
-    environment: {OZONE_ADMIN_KEY: %[3]s}
+    environment: {OZONE_ADMIN_KEY: %[3]s, MINIO_ROOT_USER: minioadmin, MINIO_ROOT_PASSWORD: minioadmin}
     ports: ["127.0.0.1::9000"]
     volumes: [/data1, /data2]
     healthcheck: {test: [CMD, mc, ready, local], interval: 2s, timeout: 5s, retries: 60}`

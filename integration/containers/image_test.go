@@ -52,6 +52,13 @@ func runImage(t *testing.T, args ...string) string {
 	return id
 }
 
+// runServer is runImage with the administrator minioadmin.
+func runServer(t *testing.T, args ...string) string {
+	t.Helper()
+	keys := []string{"-e", "MINIO_ROOT_USER=minioadmin", "-e", "MINIO_ROOT_PASSWORD=minioadmin"}
+	return runImage(t, append(keys, args...)...)
+}
+
 // published returns the address of a container's S3 port on this machine.
 func published(t *testing.T, id string) string {
 	t.Helper()
@@ -73,9 +80,21 @@ func TestImage(t *testing.T) {
 	testenv.Need(t, "docker", "docker-compose", "aws", "openssl")
 	image := buildImage(t)
 
+	t.Run("without a password", func(t *testing.T) {
+		id := runImage(t, image)
+		testenv.Eventually(t, "the container has ended", func() bool {
+			return docker(t, "inspect", "-f", "{{.State.Status}}", id) == "exited"
+		})
+		out, err := exec.CommandContext(t.Context(), "docker", "logs", id).CombinedOutput()
+		check(t, err)
+		if !strings.Contains(string(out), "MINIO_ROOT_PASSWORD") {
+			t.Errorf("got the log %q, want the variables in it", out)
+		}
+	})
+
 	t.Run("without a command", func(t *testing.T) {
 		start := time.Now()
-		id := runImage(t, image)
+		id := runServer(t, image)
 		url := "http://" + published(t, id) + "/minio/health/live"
 		testenv.Eventually(t, "the first 200", func() bool { return s3raw.StatusOf(url) == http.StatusOK })
 		t.Logf("%v from docker run to the first 200", time.Since(start).Round(time.Millisecond))
@@ -95,7 +114,7 @@ func TestImage(t *testing.T) {
 		if err := errors.Join(os.Chmod(dir, 0o700), os.Chown(dir, 4242, 4242)); err != nil {
 			t.Skip(err)
 		}
-		id := runImage(t, "-v", dir+":/data", "--entrypoint", "sh", image, "-c", "mkdir -p /data/photos && minio server --address :9100 /data")
+		id := runServer(t, "-v", dir+":/data", "--entrypoint", "sh", image, "-c", "mkdir -p /data/photos && minio server --address :9100 /data")
 		awaitHealthy(t, id)
 		docker(t, "exec", id, "sh", "-c", "mc alias set my http://localhost:9100 minioadmin minioadmin && mc stat my/photos")
 	})
@@ -107,19 +126,19 @@ func TestImage(t *testing.T) {
 		if out, err := request.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		id := runImage(t, "-v", dir+":/root/.minio/certs", image)
+		id := runServer(t, "-v", dir+":/root/.minio/certs", image)
 		awaitHealthy(t, id)
 		docker(t, "exec", id, "mc", "--insecure", "alias", "set", "my", "https://localhost:9000", "minioadmin", "minioadmin")
 	})
 
 	t.Run("not as root", func(t *testing.T) {
-		id := runImage(t, "--user", "1000:1000", image)
+		id := runServer(t, "--user", "1000:1000", image)
 		awaitHealthy(t, id)
 		docker(t, "exec", id, "mc", "alias", "set", "my", "http://localhost:9000", "minioadmin", "minioadmin")
 	})
 
 	t.Run("scripts", func(t *testing.T) {
-		server := runImage(t, "-v", t.TempDir()+":/data", image)
+		server := runServer(t, "-v", t.TempDir()+":/data", image)
 		docker(t, "exec", server, "sh", "-c", `until timeout 5s bash -c ':> /dev/tcp/127.0.0.1/9000'; do sleep 0.1; done; cd /data; mc mb -p uploads
 			mc alias set my http://localhost:9000 minioadmin minioadmin && timeout 30 sh -c 'until mc stat my/uploads; do sleep 0.1; done'`)
 		client := runImage(t, "--entrypoint", "/usr/bin/env", image, "bash", "-c", "trap 'exit 0' TERM; mc --version; tail -f /dev/null")

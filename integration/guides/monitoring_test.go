@@ -13,6 +13,7 @@ func TestPrometheusScrapesAsTheGuideSays(t *testing.T) {
 	r := newTutorialReader(t)
 	r.do("cp -r CERTIFICATES certs; web=" + r.address())
 	r.do(`cp certs/public.crt $PACKAGE/../../compose/monitoring/alerts.yaml .
+		export MINIO_ROOT_USER=minioadmin MINIO_ROOT_PASSWORD=minioadmin
 		in_background ozone ozone server ~/data --address $S3_ADDRESS --certs-dir certs
 		export SSL_CERT_FILE=~/public.crt MC_HOST_store=https://minioadmin:minioadmin@localhost:9000`)
 	r.followText(section(t, "guides/monitoring.md", "Prometheus"))

@@ -54,6 +54,7 @@ func TestVaultGuide(t *testing.T) {
 	r.port() // OpenBao also listens on the next port
 	r.do(`in_background bao bao server -dev -dev-root-token-id=root -dev-listen-address=${VAULT_ADDR#http://}
 		until bao secrets list | grep ^secret/; do sleep 0.2; done
+		export MINIO_ROOT_USER=minioadmin MINIO_ROOT_PASSWORD=minioadmin
 		export MC_HOST_s3=http://minioadmin:minioadmin@127.0.0.1:9000
 		write_objects() {
 			ozone mc mb s3/photos

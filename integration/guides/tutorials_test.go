@@ -49,7 +49,8 @@ func TestBackupAndUndoGuides(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	r := newTutorialReader(t)
-	r.do(`in_background ozone ozone server ~/data --address 127.0.0.1:9000
+	r.do(`export MINIO_ROOT_USER=minioadmin MINIO_ROOT_PASSWORD=minioadmin
+		in_background ozone ozone server ~/data --address 127.0.0.1:9000
 		export MC_HOST_s3=http://minioadmin:minioadmin@127.0.0.1:9000 OZONE_BACKUP_PASSWORD=a-long-backup-password
 		mkdir /mnt/usb
 		ozone mc mb s3/photos s3/cache s3/customers

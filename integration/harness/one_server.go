@@ -31,7 +31,7 @@ func (s *Store) addServer(o Options, s3Port, omPort string) {
 		p.Args = []string{"local", "run", "--data-dir", folders, "--s3g-port", s3Port, "--om-port", omPort}
 	} else {
 		p.ReadyText = serverIsReady
-		// The root keys have no effect in open mode, but a restored store does not start without them.
+		// The root keys are for the tests that turn on secure mode.
 		p.Args = []string{"server", folders, "--certs-dir", filepath.Join(o.Dir, "certs"), // not those of the developer
 			"-D", "ozone.s3g.http-address=" + s3, "-D", "ozone.om.address=" + s.OMAddress,
 			"-D", "mini.s3g.root.access.key=" + RootUser, "-D", "mini.s3g.root.secret.key=" + RootPassword,

@@ -94,6 +94,7 @@ func writeEverySetting(t *testing.T, dir string) map[string]string {
 		"ozone.security.enabled": "true", "ozone.server.default.replication": "1", "hdds.container.ipc.port": "0",
 		"ozone.metadata.dirs": dir + "/metadata", "hdds.datanode.dir": dir + "/blocks",
 		"ozone.admin.key.file": dir + "/admin.key", "ozone.om.s3.secret.key.file": dir + "/secret.key",
+		"mini.s3g.root.access.key": harness.RootUser, "mini.s3g.root.secret.key": harness.RootPassword,
 		"ozone.s3g.sse.keys": "k:" + strings.Repeat("A", 43) + "=",
 	}
 	values["mini.s3g.tls.cert.file"], values["mini.s3g.tls.key.file"] = certificate(t)

@@ -33,7 +33,7 @@ func contradiction(own Greeting, reply answer) string {
 			dialledHost, other.Host)
 	case bothHaveData && own.Cluster != other.Cluster:
 		return differentStores(own, other)
-	case hasConflictingCredentials(own, other):
+	case own.Credentials != other.Credentials && !own.isClusterMember(): // members get a new password one at a time
 		return fmt.Sprintf("%s and %s have different root credentials: set the same MINIO_ROOT_USER and "+
 			"MINIO_ROOT_PASSWORD on every machine", own.Host, other.Host)
 	case successorOf(own, other) != "": // the other machine says that this machine's om now runs on another host
@@ -48,16 +48,6 @@ func contradiction(own Greeting, reply answer) string {
 			"use the same command line on every machine", own.Host, other.Host, difference)
 	}
 	return unexpectedFolders(own, other)
-}
-
-// hasConflictingCredentials reports whether this machine's root credentials differ from those of another machine in a
-// way that a change of the password does not explain.
-func hasConflictingCredentials(own, other Greeting) bool {
-	// A cluster gets a new password by a rolling restart, so its machines may differ for a while. But a machine must
-	// not fall back to the default credentials by mistake.
-	usesDefaultCredentials := own.Credentials == ""
-	mayBeChangingPassword := own.isClusterMember() && !usesDefaultCredentials
-	return own.Credentials != other.Credentials && !mayBeChangingPassword
 }
 
 // runningMembers returns the answers of the machines that are members of a cluster.

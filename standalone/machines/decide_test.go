@@ -84,7 +84,6 @@ func TestDecide(t *testing.T) {
 		"a abc member=2, b abc member=1, c abc member=1":              "refused: /disk on a and /disk on b have data of two",
 		"a abc member=1 was=b, b abc silent, c abc silent":            "refused: /disk is a disk of b",
 		"a abc member=1 password=new, b abc member=1, c abc member=1": "starts",
-		"a abc member=1 password=, b abc member=1, c abc member=1":    "refused: a and b have different root credentials",
 		"a abx member=1, b abx silent, x abx silent":                  "waits: the command line lacks c",
 		"a abx member=1, b abx silent, x abx member=1 was=c":          "starts [{om1 a} {om2 b} {om3 x}]",
 

@@ -23,7 +23,7 @@ type Greeting struct {
 	Host        string
 	Process     string   // random; tells two servers with the same Host apart
 	Topology    Topology `json:"Line"` // the name that earlier releases send and expect
-	Credentials string   // a keyed hash of the root credentials; "" for the default ones
+	Credentials string   // a keyed hash of the root credentials
 	HTTPS       bool     // the machine has a certificate for S3
 
 	// MasterKeys has the fingerprints of the keys of server-side encryption, of which the first encrypts. It is empty

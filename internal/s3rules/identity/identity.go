@@ -46,8 +46,8 @@ func IsAccountID(s string) bool {
 	return len(s) == len(AccountID) && strings.Trim(s, "0123456789") == ""
 }
 
-// DefaultCredential is the access key and the secret key of "ozone server" until somebody chooses others, as in MinIO.
-const DefaultCredential = "minioadmin"
+// MinIOSecret is the default password of MinIO, which many setups keep.
+const MinIOSecret = "minioadmin"
 
 // FixtureSecret is the published secret key of a store for an application's tests.
 const FixtureSecret = "test-secret"

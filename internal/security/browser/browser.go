@@ -75,9 +75,9 @@ func RefuseHost(header http.Header, host string, knownDomains []string) string {
 	if hasOrigin && hostname(origin.Host) != name {
 		return ""
 	}
-	return fmt.Sprintf("This server is in open mode or has the default password, and does not know the host name %s. "+
-		"A website could use it to read everything here. If the name belongs to this server, add it to mini.web.hosts.",
-		name)
+	return fmt.Sprintf("This server is in open mode or has a well-known password, and does not know the host "+
+		"name %s. A website could use it to read everything here. If the name belongs to this server, add it to "+
+		"mini.web.hosts.", name)
 }
 
 // private are the domains without websites on the internet: RFC 6761, RFC 6762 (appendix G), RFC 8375, and

@@ -52,8 +52,7 @@ function howToSecure({ StartCommand: start, CommandPrefix: prefix }) {
   ];
   // Other users of the machine can read a command line, so the password goes into a variable.
   if (start === 'ozone server') {
-    return ['Stop ', h('code', {}, start), ', and set these variables. ',
-      h('strong', {}, 'If they do not reach the server, its key and password are minioadmin.'),
+    return ['Stop ', h('code', {}, start), ', and set these variables:',
       command('export MINIO_ROOT_USER=admin', `export MINIO_ROOT_PASSWORD=${secret}`),
       'Docker needs each variable in an option ', h('code', {}, '--env'), ', and systemd reads them from ',
       h('code', {}, '/etc/ozone/administrator.env'), '. Then start the server again with this option at the end:',

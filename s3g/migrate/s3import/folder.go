@@ -147,10 +147,7 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 // WithoutEffect returns lines for Options.Accept that name what a MinIO with this administrator ignores in its folder:
 // statements of bucket policies for certain users, and the access keys of a former administrator.
 func WithoutEffect(dir miniodisk.Folder, administrator string) []string {
-	lines := []string{Unsupported + " statement *"}  // see usablePolicy
-	if administrator == identity.DefaultCredential { // MinIO's variables may have been forgotten, and the keys be alive
-		return lines
-	}
+	lines := []string{Unsupported + " statement *"} // see usablePolicy
 	users, err := dir.Users()
 	if err != nil { // the survey reports it
 		return lines

@@ -221,7 +221,7 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-func TestDefaultPasswordIsOfNoUseToForeignPages(t *testing.T) {
+func TestWellKnownPasswordIsOfNoUseToForeignPages(t *testing.T) {
 	testenv.Medium(t)
 	const foreign = "https://evil.example"
 	for _, c := range []struct {

@@ -470,12 +470,16 @@ func TestSurveyFindsOddMetadata(t *testing.T) {
 	}
 }
 
+func TestConversionInOpenModeNeedsNoPassword(t *testing.T) {
+	testenv.Medium(t)
+	v := newVolume(t, miniovolume.Newer)
+	v.must(v.start("ozone.security.enabled=false", accessKeySetting+"=", secretKeySetting+"="))
+}
+
 // MinIO itself ignores such keys and statements, so they must not keep the store from starting.
 func TestWhatHasNoEffectOnMinIOIsOnlyNoted(t *testing.T) {
 	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
-	v.root = "minioadmin" // as if the variables had been forgotten
-	v.wantRefusal(acceptFile)
 	v.root = "other"
 	v.replaceInSetting("buckets/files/.metadata.bin", "\x01\x00\x01\x00\xde", `"AWS":["*"]`, `"AWS":["u"]`)
 	v.must(v.start())

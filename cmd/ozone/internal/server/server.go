@@ -1,5 +1,5 @@
 // Package server implements "ozone server", which starts a whole store the way people start MinIO:
-// with its arguments, environment variables, ports and first credentials. The store itself is
+// with its arguments, environment variables and ports. The store itself is
 // assembled by standalone.Start.
 package server
 
@@ -25,7 +25,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/version"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
@@ -51,10 +50,10 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		Long: `Run a whole store in this process until Ctrl-C, in secure mode, with one administrator. The
 command has the arguments, the environment variables and the ports of MinIO's server:
 
-  ozone server ~/data
+  export MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=secret-password
+  ozone server ~/data --console-address :9001
   ozone server /disk{1...4}
   ozone server http://node{1...4}/disk{1...6}
-  MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=secret-password ozone server ~/data --console-address :9001
 
 With 2 to 60 folders on different disks, in any order, the store survives the loss of any one
 of them, and with four or more of any two. "ozone admin disk" manages them while it runs.
@@ -156,6 +155,9 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err := o.configure(c, env, s.Home); err != nil {
 		return nil, err
 	}
+	if err := requireAdministrator(c); err != nil {
+		return nil, err
+	}
 	dir, err := o.chooseFolders(ctx, s, c, env, args)
 	if err != nil {
 		return nil, err
@@ -180,10 +182,6 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	o.Announce = s.Running
 	o.Prepare = func(ctx context.Context, store *client.Client) error {
 		defer probes.stop() // the gateway needs the port
-		if !c.IsSet(secretKeySetting) && isRestored(ctx, store) {
-			return errors.New("a restored store does not start with the default credentials, which would open it to " +
-				"everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
-		}
 		return createAll(ctx, store, dir, c.String(ownershipSetting), buckets)
 	}
 	cluster, err := startStore(ctx, o.Options, s.Err)
@@ -247,12 +245,6 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 	return "", configureErasureCoding(c, env, mostShards)
 }
 
-// isRestored reports whether a store is paused after a restore. Its backup did not have the root credentials.
-func isRestored(ctx context.Context, store *client.Client) bool {
-	state, _ := store.BackupState(ctx, &ompb.GetBackupState{}) // a store that cannot answer serves nothing either
-	return state.GetRestore().GetPaused()
-}
-
 // startStore starts the store. If a port is in use, it tries once more with a free port for om, because another store
 // on this machine probably has the default one. Commands find the new port through package discovery. There is no
 // second attempt in a cluster, or if the command line has chosen om's port.
@@ -298,10 +290,6 @@ func printStarted(w io.Writer, c *standalone.Cluster, settings *conf.Config) {
 }
 
 func printWarnings(w io.Writer, env *environment, c *conf.Config) {
-	if !c.IsSet(secretKeySetting) && c.Bool("ozone.security.enabled") {
-		fmt.Fprintf(w, "WARNING: the administrator has the default credentials %s:%s; "+
-			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD\n", c.String(accessKeySetting), defaultCredential)
-	}
 	for _, warning := range append(settingsWithoutEffect(c), env.warnings...) {
 		fmt.Fprintln(w, "WARNING:", warning)
 	}

@@ -31,11 +31,13 @@ func testEnvironment(t *testing.T, vars ...string) *environment {
 	return e
 }
 
-// testConfig returns the configuration of the command, with a free port for om.
+// testConfig returns the configuration of the command, with a free port for om. Its administrator is minioadmin, unless
+// the test chooses another one.
 func testConfig(t *testing.T, defines ...string) *conf.Config {
 	t.Helper()
 	c, err := conf.Load(conf.Options{Defines: append(defines, "ozone.om.address=127.0.0.1:0")})
-	if err := errors.Join(err, setDefaults(c)); err != nil {
+	administrator := map[string]string{accessKeySetting: "minioadmin", secretKeySetting: "minioadmin"}
+	if err := errors.Join(err, setDefaults(c), c.SetDefaults(administrator)); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -50,13 +52,13 @@ func TestCredentials(t *testing.T) {
 		vars []string
 		want string // user:password, or a part of the error
 	}{
-		"none":               {nil, "minioadmin:minioadmin"},
+		"none":               {nil, ":"},
 		"root":               {[]string{"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=12345678"}, "admin:12345678"},
 		"old names":          {[]string{"MINIO_ACCESS_KEY=admin", "MINIO_SECRET_KEY=12345678"}, "admin:12345678"},
-		"aws":                {[]string{"AWS_ACCESS_KEY_ID=admin", "AWS_SECRET_ACCESS_KEY=12345678"}, "minioadmin:minioadmin"},
+		"aws":                {[]string{"AWS_ACCESS_KEY_ID=admin", "AWS_SECRET_ACCESS_KEY=12345678"}, ":"},
 		"root wins":          {[]string{"MINIO_ACCESS_KEY=x", "MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=12345678"}, "admin:12345678"},
 		"file":               {[]string{"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD_FILE=" + secret}, "admin:from/a+file"},
-		"empty is not set":   {[]string{"MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD="}, "minioadmin:minioadmin"},
+		"empty is not set":   {[]string{"MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD="}, ":"},
 		"missing file":       {[]string{"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD_FILE=/nonexistent"}, "MINIO_ROOT_PASSWORD_FILE"},
 		"user only":          {[]string{"MINIO_ROOT_USER=admin"}, "must be set together"},
 		"password too short": {[]string{"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=1234567"}, "at least 8"},
@@ -73,6 +75,39 @@ func TestCredentials(t *testing.T) {
 				t.Errorf("credentials: got %q, want %q", text, c.want)
 			}
 		})
+	}
+}
+
+func TestNoStartWithoutPassword(t *testing.T) {
+	for vars, wantStart := range map[string]bool{
+		"": false,
+		"MINIO_ROOT_USR=admin MINIO_ROOT_PASWORD=12345678":          false,
+		"OZONE_ROOT_SECRET_KEY=12345678":                            false,
+		"OZONE_ROOT_ACCESS_KEY=admin":                               false,
+		"MINIO_ROOT_USER=minioadmin MINIO_ROOT_PASSWORD=minioadmin": true,
+		"OZONE-SITE.XML_ozone.security.enabled=false":               true,
+	} {
+		s := &cli.Session{Err: io.Discard, Home: t.TempDir(), Vars: strings.Fields(vars)}
+		c, err := conf.Load(conf.Options{Environ: s.Vars, Defines: []string{"ozone.om.address=127.0.0.1:0"}})
+		if err := errors.Join(err, setDefaults(c)); err != nil {
+			t.Fatal(err)
+		}
+		store, err := start(t.Context(), s, c, options{address: "127.0.0.1:0"}, []string{s.Home + "/data"})
+		if err == nil {
+			err = store.Close()
+		}
+		if wantStart {
+			if err != nil {
+				t.Errorf("%q: got %v, want a start", vars, err)
+			}
+			continue
+		}
+		if want := "MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD="; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want an error with %q", vars, err, want)
+		}
+		if files, _ := os.ReadDir(s.Home); len(files) > 0 {
+			t.Errorf("%q: got the files %v, want none", vars, files)
+		}
 	}
 }
 

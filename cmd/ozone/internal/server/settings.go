@@ -33,8 +33,6 @@ func setDefaults(c *conf.Config) error {
 	}
 	err := c.SetDefaults(map[string]string{
 		"ozone.security.enabled":             "true",
-		accessKeySetting:                     defaultCredential,
-		secretKeySetting:                     defaultCredential,
 		cli.OMAddressKey:                     "127.0.0.1:9862",
 		"mini.log.level":                     "warn",
 		"ozone.s3g.bucket.recreate.conflict": "true",
@@ -70,6 +68,21 @@ func (o options) configure(c *conf.Config, env *environment, home string) error 
 	tlsErr := o.configureTLS(c, home)
 	addressErr := o.configureAddresses(c, env)
 	return cmp.Or(settingsErr, tlsErr, addressErr)
+}
+
+// requireAdministrator refuses a start in secure mode without the administrator's keys. Unlike MinIO, we have no
+// default ones, because S3 listens on all interfaces.
+func requireAdministrator(c *conf.Config) error {
+	hasKeys := c.String(accessKeySetting) != "" && c.String(secretKeySetting) != ""
+	if hasKeys || !c.Bool("ozone.security.enabled") {
+		return nil
+	}
+	return cli.Usagef(`the administrator needs a name and a password. Choose them, and start again:
+
+  export MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=...    # at least %d characters
+
+A container takes each variable in an option -e, and the systemd service in /etc/ozone/administrator.env.
+If this store or MinIO has run without them, both were "minioadmin"`, minSecretKey)
 }
 
 // configureTLS points the TLS settings to the files in the folder of certificates.
