@@ -71,3 +71,33 @@ func TestAuditOfWebsites(t *testing.T) {
 		w.audited(want)
 	}
 }
+
+// The permission check allows these deletions, and knows nothing about the lock that om then finds.
+func TestRefusalByLockIsAuditedAsDenied(t *testing.T) {
+	w := newTown(t)
+	w.ok("root", "PUT /bucket", "", "x-amz-bucket-object-lock-enabled", "true")
+	w.ok("root", "PUT /bucket/held", "evidence", "x-amz-object-lock-legal-hold", "ON")
+	id := between(w.ok("root", "GET /bucket?versions", ""), "<VersionId>", "</VersionId>")
+
+	w.denied("root", "DELETE /bucket/held?versionId="+id, "")
+	w.audited("s3:DeleteObjectVersion bucket/held denied 403")
+
+	const free, invalid = "<Object><Key>free</Key></Object>", "<Object><Key>k</Key><Size>-1</Size></Object>"
+	held := "<Object><Key>held</Key><VersionId>" + id + "</VersionId></Object>"
+	for entries, want := range map[string]string{
+		free + invalid + held: "s3:DeleteObject bucket/held denied 200",
+		free + invalid:        "s3:DeleteObject bucket/free allowed 200",
+	} {
+		document := "<Delete>" + entries + "</Delete>"
+		w.ok("root", "POST /bucket?delete", document, "Content-MD5", contentMD5(document))
+		w.audited(want)
+	}
+
+	const reason = `"decision":"denied","reason":"Access Denied because object protected by object lock."`
+	if got := strings.Count(w.log.String(), reason); got != 2 {
+		t.Errorf("got %d records that name the lock, want 2:\n%s", got, w.log.String())
+	}
+	if got := w.ok("root", "GET /bucket/held", ""); got != "evidence" {
+		t.Errorf("the locked object: got %q, want evidence", got)
+	}
+}

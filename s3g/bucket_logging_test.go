@@ -99,7 +99,7 @@ func TestBucketLogging(t *testing.T) {
 		t.Errorf("the log lacks %q: %s", "REST.GET.LOCATION", log)
 	case !strings.Contains(log, " BATCH.DELETE.OBJECT a%20b "):
 		t.Errorf("the log lacks %q: %s", " BATCH.DELETE.OBJECT a%20b ", log)
-	case strings.Count(log, `"http://h/p?X-Amz-Signature=-" "once"`) != 1:
+	case strings.Count(log, `"http://h/p?%E2%80%A6" "once"`) != 1:
 		t.Errorf("want exactly one line with the agent \"once\" and a redacted referer, got:\n%s", log)
 	case !strings.Contains(log, ` WEBSITE.GET.OBJECT page "GET /page HTTP/1.1" 404 `):
 		t.Errorf("the log lacks %q: %s", ` WEBSITE.GET.OBJECT page "GET /page HTTP/1.1" 404 `, log)

@@ -39,7 +39,7 @@ func WritingOperations() (names []string) {
 // OperationOf returns the operation to which a result of Handler routes a request.
 func OperationOf(handler http.Handler, httpRequest *http.Request) (string, error) {
 	g := handler.(*gateway)
-	r := g.beginRequest(httptest.NewRecorder(), httpRequest, nil).Request
+	r, _ := g.beginRequest(httptest.NewRecorder(), httpRequest, nil)
 	if err := g.locate(r); err != nil {
 		return "", err
 	}

@@ -1,7 +1,6 @@
 package s3g
 
 import (
-	"errors"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -61,7 +60,7 @@ func newMetrics(reg *prometheus.Registry) *metrics {
 		unlogged: counter("ozone_s3g_access_log_lost_lines_total",
 			"Lines of the access logs of buckets that could not be stored."),
 	}
-	m.add("Unknown")
+	m.add(request.UnknownOperation)
 	return m
 }
 
@@ -110,27 +109,23 @@ func (m *metrics) add(op string) {
 }
 
 // count adds a finished request to the metrics.
-func (g *gateway) count(outcome *request.Outcome) {
-	r := outcome.Request
-	w := outcome.Response
-
+func (g *gateway) count(o *request.Outcome) {
 	const serverErrorClass = 5 // 5xx, the highest class
-	statusClass := min(w.Status/100, serverErrorClass)
-	if w.Abort {
+	statusClass := min(o.Status/100, serverErrorClass)
+	if o.Aborted {
 		statusClass = brokenConnection
 	}
-	operation := g.metrics.operations[r.Operation()]
+	operation := g.metrics.operations[o.Op]
 	operation.byStatus[statusClass].Inc()
 
-	isServerError := statusClass == serverErrorClass && outcome.Err != nil
-	if isServerError && errors.Is(request.Translate(r, outcome.Err), s3err.SlowDown) {
+	if statusClass == serverErrorClass && o.Code() == s3err.SlowDown.Code {
 		g.metrics.countRefusedForOverload()
 	}
 
-	operation.seconds.Observe(outcome.Took.Seconds())
-	g.metrics.sent.Add(float64(w.Bytes))
-	if r.ContentLength > 0 { // -1 if unknown
-		g.metrics.received.Add(float64(r.ContentLength))
+	operation.seconds.Observe(o.Took.Seconds())
+	g.metrics.sent.Add(float64(o.Sent))
+	if o.ContentLength > 0 { // -1 if unknown
+		g.metrics.received.Add(float64(o.ContentLength))
 	}
 	g.metrics.uncharted.Store(true) // the console's load chart has something new to show
 }

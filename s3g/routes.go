@@ -48,7 +48,7 @@ type route struct {
 	identify func(r *request.Request) error
 	// auditAsRoutine reports whether a request only reads, or only works with objects. All other requests are
 	// administrative, and the audit log records them at every log level. nil: every request is administrative.
-	auditAsRoutine func(*request.Request, *request.Verdict) bool
+	auditAsRoutine func(*request.Outcome) bool
 }
 
 // writes reports whether the operation can change a bucket or an object.
@@ -59,7 +59,7 @@ func (route *route) writes() bool {
 }
 
 // always is for operations that are never administrative.
-func always(*request.Request, *request.Verdict) bool { return true }
+func always(*request.Outcome) bool { return true }
 
 // skipIdentify is for public operations, and for those whose handler identifies the caller.
 func skipIdentify(*request.Request) error { return nil }

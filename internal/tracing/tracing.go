@@ -12,6 +12,8 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/redact"
 )
 
 const (
@@ -59,6 +61,9 @@ func start(ctx context.Context, name string, kind trace.SpanKind) (context.Conte
 	return ctx, Span{span}
 }
 
+// IsRecording reports whether a collector will get the span.
+func (s Span) IsRecording() bool { return s.span != nil && s.span.IsRecording() }
+
 // Rename replaces the name, which may be known only after the span has begun.
 func (s Span) Rename(name string) {
 	if s.span != nil {
@@ -86,7 +91,7 @@ func (s Span) End(err error) {
 		return
 	}
 	if err != nil {
-		s.span.SetStatus(codes.Error, err.Error())
+		s.span.SetStatus(codes.Error, redact.Text(err.Error())) // om's errors quote keys, which may be links
 	}
 	s.span.End()
 }

@@ -24,7 +24,7 @@ func TestTraceCrossesProcesses(t *testing.T) {
 	call, span := StartCall(ctx, "om.Submit", "om:9862")
 	there := WithParent(context.Background(), providers[1], Parent(call))
 	_, part := Start(there, "om get_key")
-	part.End(errors.New("no such key"))
+	part.End(errors.New("no such key: a?X-Amz-Signature=00"))
 	span.End(nil)
 	request.Rename("GetObject")
 	request.End(nil)
@@ -50,6 +50,9 @@ func TestTraceCrossesProcesses(t *testing.T) {
 	}
 	if got := other[0].SpanContext().TraceID().String(); got != client[3:35] {
 		t.Errorf("the trace of the other process: got %v, want %v", got, client[3:35])
+	}
+	if got, want := other[0].Status().Description, "no such key: a?…"; got != want {
+		t.Errorf("the error of the span: got %q, want %q", got, want)
 	}
 	if got := other[0].SpanKind(); got != trace.SpanKindServer {
 		t.Errorf("the other process has a span of the kind %s, want %s", got, trace.SpanKindServer)

@@ -30,16 +30,6 @@ func TestLine(t *testing.T) {
 	}
 }
 
-// The readers of an access log may have no right to the object of a link that has become a part of a key.
-func TestLineHidesLinkInKey(t *testing.T) {
-	record := testRecord("b")
-	record.Key = "k?X-Amz-Signature=private&X-Amz-Expires=60"
-	const want = " k%3FX-Amz-Signature=%E2%80%A6&X-Amz-Expires=60 "
-	if got := string(record.appendTo(nil)); !strings.Contains(got, want) {
-		t.Errorf("got %s, want the key %q", got, want)
-	}
-}
-
 func TestOperation(t *testing.T) {
 	for _, tc := range []struct {
 		method, sub    string

@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/mini-ozone/mini-ozone/internal/security/redact"
 )
 
 // Record is one request to a bucket, with the fields of
@@ -45,7 +43,7 @@ func (r *Record) appendTo(b []byte) []byte {
 	b = appendField(b, r.Bucket)
 	b = append(r.Time.UTC().AppendFormat(b, timeFormat), ' ')
 	for _, s := range [...]string{r.RemoteIP, r.Requester, r.RequestID, r.Operation,
-		(&url.URL{Path: redact.Text(r.Key)}).EscapedPath()} {
+		(&url.URL{Path: r.Key}).EscapedPath()} {
 		b = appendField(b, s)
 	}
 	b = appendQuoted(b, r.Request)

@@ -5,9 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
-	"github.com/mini-ozone/mini-ozone/internal/security/redact"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
@@ -17,48 +15,43 @@ const maxLogHost = 255 // no host name is longer
 
 // AddRequest adds the request to the access log of its bucket, if there is one.
 func (s *Service) AddRequest(o *request.Outcome) {
-	r := o.Request
-	w := o.Response
-	if !isLoggable(r) || !s.Wants(r.Bucket) {
+	if !isLoggable(o) || !s.Wants(o.Bucket()) {
 		return
 	}
+	host := o.Host()
 	line := &Record{
-		Bucket: r.Bucket, Time: r.Start, Requester: requester(r), RequestID: r.ID, Key: r.Key,
-		Operation: Operation(r.Method, r.Target.Sub, r.Target.Level == request.Object, r.Target.Copy),
-		Status:    w.Status, Sent: w.Bytes, ObjectSize: o.Size, Total: o.Took,
-		Referer: redact.URL(r.Header.Get("Referer")), UserAgent: r.Header.Get("User-Agent"),
-		VersionID: w.Header().Get("X-Amz-Version-Id"),
-		Host:      r.Host[:min(len(r.Host), maxLogHost)],
+		Bucket: o.Bucket(), Time: o.Start, Requester: requester(o), RequestID: o.ID, Key: o.Key(),
+		Operation: Operation(o.Method(), o.Target.Sub, o.Target.Level == request.Object, o.Target.Copy),
+		Status:    o.Status, ErrorCode: o.Code(), Sent: o.Sent, ObjectSize: o.Size, Total: o.Took,
+		Referer: o.Header("Referer"), UserAgent: o.Header("User-Agent"),
+		VersionID: o.ResponseHeader("X-Amz-Version-Id"),
+		Host:      host[:min(len(host), maxLogHost)],
 	}
-	if r.Target.Level == request.Site {
-		line.Operation = "WEBSITE." + r.Method + ".OBJECT"
+	if line.ErrorCode == s3err.NoSuchBucket.Code { // a missing bucket has no log
+		return
 	}
-	if o.Err != nil {
-		e := request.Translate(r, o.Err)
-		if e.Is(s3err.NoSuchBucket) { // a missing bucket has no log
-			return
-		}
-		line.ErrorCode = e.Code
+	if o.Target.Level == request.Site {
+		line.Operation = "WEBSITE." + o.Method() + ".OBJECT"
 	}
-	if r.Client.Addr.IsValid() {
-		line.RemoteIP = r.Client.Addr.String()
+	if o.Addr.IsValid() {
+		line.RemoteIP = o.Addr.String()
 	}
-	if !w.Started.IsZero() && r.ContentLength == 0 { // with a body, this time would include the client's upload
-		line.TurnAround = w.Started.Sub(r.Start)
+	if o.ContentLength == 0 { // with a body, this time would include the client's upload
+		line.TurnAround = o.UntilResponse
 	}
-	line.Request = r.Method + " " + redact.URL(r.Received.RequestURI) + " " + r.Proto
-	line.SignatureVersion, line.Authentication = signatureFields(r.Auth.Kind)
-	if r.TLS != nil {
-		line.CipherSuite = cipherName(r.TLS.CipherSuite)
-		line.TLSVersion = strings.Replace(tls.VersionName(r.TLS.Version), "TLS ", "TLSv", 1)
+	line.Request = o.Method() + " " + o.URI() + " " + o.Proto
+	line.SignatureVersion, line.Authentication = signatureFields(o.Signature)
+	if o.TLS != nil {
+		line.CipherSuite = cipherName(o.TLS.CipherSuite)
+		line.TLSVersion = strings.Replace(tls.VersionName(o.TLS.Version), "TLS ", "TLSv", 1)
 	}
 	s.Add(line)
-	s.addDeletions(line, o.Deletions)
+	s.addDeletions(line, o.Deletions())
 }
 
 // addDeletions adds a line for each key of DeleteObjects, based on the line of the request. These lines omit the URL
 // and the headers, whose repetition would let one small request fill the log.
-func (s *Service) addDeletions(line *Record, deletions []request.Deletion) {
+func (s *Service) addDeletions(line *Record, deletions []request.DeletedKey) {
 	for _, d := range deletions {
 		one := *line
 		one.Operation = "BATCH.DELETE.OBJECT"
@@ -69,19 +62,19 @@ func (s *Service) addDeletions(line *Record, deletions []request.Deletion) {
 		one.UserAgent = ""
 		one.Status = http.StatusNoContent
 		one.Sent = 0
-		if d.Err != nil {
-			one.Status = d.Err.Status
-			one.ErrorCode = d.Err.Code
+		if d.Code != "" {
+			one.Status = d.Status
+			one.ErrorCode = d.Code
 		}
 		s.Add(&one)
 	}
 }
 
-// isLoggable reports whether r is a known operation on a bucket, on one of its objects, or on its website.
-func isLoggable(r *request.Request) bool {
-	switch r.Target.Level {
+// isLoggable reports whether the request is a known operation on a bucket, on one of its objects, or on its website.
+func isLoggable(o *request.Outcome) bool {
+	switch o.Target.Level {
 	case request.Bucket, request.Object, request.Site:
-		return r.Op != ""
+		return o.Op != request.UnknownOperation
 	}
 	return false
 }
@@ -114,16 +107,11 @@ func signatureFields(k sigv4.Kind) (version, location string) {
 
 // requester returns the Requester field of an access log: the ARN for a user or role of IAM, the canonical id for any
 // other user, and "" for an anonymous request.
-func requester(r *request.Request) string {
+func requester(o *request.Outcome) string {
 	// Users and roles of IAM act on behalf of the account, whereas any other user is an owner in its own right.
-	isIAMIdentity := r.Caller != nil && r.Caller.Owner == identity.Account
+	isIAMIdentity := o.Caller != nil && o.Caller.Owner == identity.Account
 	if isIAMIdentity {
-		return r.Caller.ARN
+		return o.Caller.ARN
 	}
-
-	userName := client.Caller(r.Context()) // the name under which the request acts in the store
-	if userName == "" {
-		return ""
-	}
-	return identity.CanonicalID(userName)
+	return o.OwnerID()
 }

@@ -1,17 +1,19 @@
 package request
 
 import (
+	"crypto/tls"
 	"net/http"
-	"slices"
-	"strings"
+	"net/netip"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
-	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
+	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
 // Recorder receives what the logs say about a request. It returns nothing, so no response can depend on what an
@@ -42,20 +44,59 @@ type Deletion struct {
 	Err *s3err.Error
 }
 
-// Outcome is how a request has ended. It is the Recorder of the request, and logs and metrics get it after the
-// response.
+// Outcome is how a request has ended. It is the Recorder of the request, and all that logs, traces and metrics get
+// after the response. It must not give them the request or its error: a client's texts come only from shown.go.
 type Outcome struct {
-	Request  *Request
-	Response *frontend.Writer
-	Span     tracing.Span
-	Took     time.Duration
+	Span tracing.Span
+	Size int64 // see Transferred
 
-	Verdict   *Verdict // nil: the request ended before a decision
-	Size      int64
-	Deletions []Deletion
-	Err       error
+	// End sets these.
+	ID             string
+	Op             string // see Request.Operation
+	Target         Target
+	Proto          string
+	TLS            *tls.ConnectionState
+	Addr           netip.Addr // of the client; invalid if a proxy does not say it
+	UntrustedProxy bool
+	Aborted        bool // the response is not complete
+	Signature      sigv4.Kind
+	Caller         *iam.Caller // whose signature was verified, or nil
+	Start          time.Time
+	UntilResponse  time.Duration // 0 without a response
+	Took           time.Duration
+	Status         int
+	ContentLength  int64 // of the request; -1 if unknown
+	Sent           int64 // bytes of the response's body
 
-	names []string // see Names
+	request   *Request
+	verdict   *Verdict // nil: the request ended before a decision
+	deletions []Deletion
+	err       error
+	names     []string // see Names
+}
+
+// End completes the outcome of r, whose response has ended.
+func (o *Outcome) End(r *Request) {
+	w := r.Writer
+	o.request = r
+	o.ID = r.ID
+	o.Op = r.Operation()
+	o.Target = r.Target
+	o.Proto = r.Proto
+	o.TLS = r.TLS
+	o.Addr = r.Client.Addr
+	o.UntrustedProxy = r.Client.UntrustedProxy
+	o.Aborted = w.Abort
+	o.Signature = r.Auth.Kind
+	o.Caller = r.Caller
+	o.Start = r.Start
+	if !w.Started.IsZero() {
+		o.UntilResponse = w.Started.Sub(r.Start)
+	}
+	o.Took = time.Since(r.Start)
+	o.Status = w.Status
+	o.ContentLength = r.ContentLength
+	o.Sent = w.Bytes
 }
 
 // maxNames is how many names are kept for a request: more than the keys of DeleteObjects.
@@ -67,13 +108,13 @@ const maxNames = 2000
 func (o *Outcome) Decided(verdict Verdict) {
 	o.names = append(o.names, verdict.Names...) // the users, groups and so on that an IAM request mentions
 	switch {
-	case o.Verdict == nil:
-		o.Verdict = new(verdict)
+	case o.verdict == nil:
+		o.verdict = new(verdict)
 	case verdict.Allowed:
 		o.listAllowedResource(verdict.Resource)
-	case o.Verdict.Allowed: // this is the first denial, which replaces the earlier verdict
-		allowedEarlier := o.Verdict.Resource
-		o.Verdict = new(verdict)
+	case o.verdict.Allowed: // this is the first denial, which replaces the earlier verdict
+		allowedEarlier := o.verdict.Resource
+		o.verdict = new(verdict)
 		o.listAllowedResource(allowedEarlier)
 	}
 }
@@ -81,68 +122,78 @@ func (o *Outcome) Decided(verdict Verdict) {
 // listAllowedResource adds a resource to the names in the audit record, unless the verdict already shows the resource,
 // or the list is full.
 func (o *Outcome) listAllowedResource(resource string) {
-	if resource != o.Verdict.Resource && len(o.names) < maxNames {
+	if resource != o.verdict.Resource && len(o.names) < maxNames {
 		o.names = append(o.names, resource)
 	}
 }
-
-// Names returns what the request is about besides the resource of its Verdict: the other resources that it was
-// allowed to use, and the users, groups, policies and access keys in its parameters.
-func (o *Outcome) Names() []string { return slices.Compact(slices.Sorted(slices.Values(o.names))) }
 
 // Transferred implements Recorder.
 func (o *Outcome) Transferred(size int64) { o.Size = size }
 
 // Deleted implements Recorder.
-func (o *Outcome) Deleted(results []Deletion) { o.Deletions = results }
+func (o *Outcome) Deleted(results []Deletion) { o.deletions = results }
 
 // Failed implements Recorder.
-func (o *Outcome) Failed(err error) { o.Err = err }
+func (o *Outcome) Failed(err error) { o.err = err }
 
-// Failure returns the code and the text of the request's error, without credentials; both are "" after a success.
-func (o *Outcome) Failure() (code, reason string) {
-	if o.Err == nil {
-		return "", ""
+// HasError reports whether the request has ended with an error, perhaps after the status of a success.
+func (o *Outcome) HasError() bool { return o.err != nil }
+
+// IsDecided reports whether the request has got as far as a permission check.
+func (o *Outcome) IsDecided() bool { return o.verdict != nil }
+
+// IsAllowed reports whether the request has had permission checks, and has passed them all.
+func (o *Outcome) IsAllowed() bool { return o.verdict != nil && o.verdict.Allowed }
+
+// User returns who has sent the request, or nil if that is not verified. It is usually the signer. But a handler may
+// have identified the caller in another way, as STS does with the token of an identity provider.
+func (o *Outcome) User() *iam.Caller {
+	if o.verdict != nil && o.verdict.Caller != nil {
+		return o.verdict.Caller
 	}
-	code = Translate(o.Request, o.Err).Code
-	if e := iam.AsError(o.Err); e != nil && code == s3err.InternalError.Code { // S3 does not know the errors of IAM
-		code = e.Code
-	}
-	reason = o.Err.Error()
-	if quotesCredentials := strings.HasPrefix(code, "Authorization"); quotesCredentials {
-		reason, _, _ = strings.Cut(reason, `"`)
-	}
-	return code, reason
+	return o.Caller
 }
 
-// FirstRefusal returns the first key that DeleteObjects has refused, or nil. The status is 200 in both cases.
-func (o *Outcome) FirstRefusal() *Deletion {
-	for i, deletion := range o.Deletions {
-		if deletion.Err != nil {
-			return &o.Deletions[i]
-		}
+// OwnerID returns the canonical id of the name under which the request has acted in the store, or "" if it has none.
+func (o *Outcome) OwnerID() string {
+	if name := client.Caller(o.request.Context()); name != "" {
+		return identity.CanonicalID(name)
 	}
-	return nil
+	return ""
+}
+
+// HasCredentials reports whether the request has tried to identify its sender.
+func (o *Outcome) HasCredentials() bool {
+	r := o.request
+	isPresigned := r.Query.Has("X-Amz-Credential") || r.Query.Has("AWSAccessKeyId")
+	return r.Auth.AccessKey != "" || r.Header.Get("Authorization") != "" || isPresigned
+}
+
+// Remote returns the address of the client for logs.
+func (o *Outcome) Remote() string {
+	if o.request.Client.Proxied {
+		return o.Addr.String()
+	}
+	return o.request.RemoteAddr
 }
 
 // HasFailureStatus reports whether the status is that of a failure. A HEAD that finds nothing is none: mounts ask
 // whether a name exists before each new file, and the answer no would crowd out the real failures.
 func (o *Outcome) HasFailureStatus() bool {
-	if o.Response.Status == http.StatusNotFound && o.Request.Method == http.MethodHead {
+	if o.Status == http.StatusNotFound && o.request.Method == http.MethodHead {
 		// An object's missing bucket is a mistake, though, which a response without a body cannot name.
-		code, _ := o.Failure()
-		return o.Request.Key != "" && code == s3err.NoSuchBucket.Code
+		return o.request.Key != "" && o.Code() == s3err.NoSuchBucket.Code
 	}
-	return o.Response.Status >= http.StatusBadRequest
+	return o.Status >= http.StatusBadRequest
 }
 
 // IsOfConsole reports whether the request says that the web console has sent it. Any client can say so.
-func (r *Request) IsOfConsole() bool { return r.Header.Get("X-Ozone-Console") != "" }
+func (o *Outcome) IsOfConsole() bool { return o.request.Header.Get("X-Ozone-Console") != "" }
 
 // ClientHasGone reports whether the response has broken off because the client has disconnected or stopped reading.
 func (o *Outcome) ClientHasGone() bool {
-	isUnheard := o.Response.Undelivered || o.Request.Context().Err() != nil
-	return o.Response.Abort && isUnheard
+	isUnheard := o.request.Writer.Undelivered || o.request.Context().Err() != nil
+	return o.Aborted && isUnheard
 }
 
 // Deny returns AccessDenied, and records the reason for the audit log.

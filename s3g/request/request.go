@@ -77,14 +77,6 @@ type Request struct {
 	IAMVersion uint64 // Caller comes from this version of IAM, or from a later one
 }
 
-// Remote returns the address of the client for logs.
-func (r *Request) Remote() string {
-	if r.Client.Proxied {
-		return r.Client.Addr.String()
-	}
-	return r.RemoteAddr
-}
-
 // BucketRef returns the addressed bucket.
 func (r *Request) BucketRef() client.BucketRef { return client.S3Bucket(r.Bucket) }
 
@@ -99,9 +91,12 @@ func (r *Request) CurrentRef() client.KeyRef {
 	return client.KeyRef{BucketRef: r.BucketRef(), Key: r.Key}
 }
 
+// UnknownOperation is what logs and metrics call a request without a route.
+const UnknownOperation = "Unknown"
+
 // Operation returns the name of the operation for logs and metrics.
 func (r *Request) Operation() string {
-	return cmp.Or(r.Op, "Unknown")
+	return cmp.Or(r.Op, UnknownOperation)
 }
 
 // ReleaseMemoryIfLargeRead is called before n bytes of an object are read. A large read reserves its own buffers as it

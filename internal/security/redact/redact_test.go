@@ -9,36 +9,45 @@ import (
 	"testing"
 )
 
-func TestQuery(t *testing.T) {
-	for raw, want := range map[string]string{
-		"":                      "",
-		`a=b\u0026Signature=00`: `a=b\u0026Signature=-`,
-		"a=b%26Signature%3D00":  "a=b%26Signature%3D-",
-		"a=b;Signature=00&c=d":  "a=b;Signature=-&c=d",
-		"prefix=a&acl":          "prefix=a&acl",
-		"AWSAccessKeyId=a":      "AWSAccessKeyId=-",
-		"a=b&Signature=":        "a=b&Signature=-",
-		"X-Amz-Credential=AKIA%2F20260101&X-Amz-Signature=00&X-Amz-Security-Token=x&X-Amz-Expires=60": "X-Amz-Credential=-&X-Amz-Signature=-&X-Amz-Security-Token=-&X-Amz-Expires=60",
-		"Action=AssumeRoleWithWebIdentity&WebIdentityToken=eyJ":                                       "Action=AssumeRoleWithWebIdentity&WebIdentityToken=-",
-		"%57ebIdentityToken=eyJ&%zz=a":                                                                "%57ebIdentityToken=-&%zz=-",
-		"x-amz-server-side-encryption-customer-key=AAAA":                                              "x-amz-server-side-encryption-customer-key=-",
-		"LDAPPassword=p&continuation-token=abc&list-type=2":                                           "LDAPPassword=-&continuation-token=abc&list-type=2",
-		"x-amz-server-side-encryption-customer-key-md5=AAAA":                                          "x-amz-server-side-encryption-customer-key-md5=AAAA",
+func TestText(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                           "",
+		"b/has_signature=true/k":     "b/has_signature=true/k",
+		"b/a;signature=b&c":          "b/a;signature=b&c",
+		"b/100%/%zz/%25/%2/%":        "b/100%/%zz/%25/%2/%",
+		"b/why?":                     "b/why?",
+		"b/k?Signature=00":           "b/k?…",
+		"b/k%3fSignature%3D00?a":     "b/k%3f…",
+		"b/%41%%25253FSignature=00":  "b/%41%%25253F…",
+		`key "k?Signature=0" absent`: `key "k?…`,
 	} {
-		if got := Query(raw); got != want {
-			t.Errorf("%s: %s, want %s", raw, got, want)
+		if got := Text(text); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
+	}
+	if n := testing.AllocsPerRun(10, func() { Text("photos/a%20b.jpg") }); n != 0 {
+		t.Errorf("a text that stays whole: got %v allocations, want 0", n)
 	}
 }
 
-func TestURL(t *testing.T) {
+func TestQuery(t *testing.T) {
 	for raw, want := range map[string]string{
-		"/b/has_signature%3Dtrue/k":         "/b/has_signature%3Dtrue/k",
-		"/b/k?Signature=00&a=b":             "/b/k?Signature=-&a=b",
-		"/b/k%3FX-Amz-Signature%3D00":       "/b/k%3FX-Amz-Signature%3D…",
-		"/b/k%3FSignature%3D00?Signature=0": "/b/k%3FSignature%3D…?Signature=-",
+		"":                                       "",
+		"prefix=year%3D2026%2F&acl&versions=":    "prefix=year%3D2026%2F&acl&versions=",
+		"partNumber=2&x-new=a&Signature=00":      "partNumber=2&x-new=-&Signature=-",
+		"X-Amz-Credential=AKIA&X-Amz-Expires=60": "X-Amz-Credential=-&X-Amz-Expires=60",
+		"Action=AssumeRole&WebIdentityToken=eyJ": "Action=AssumeRole&WebIdentityToken=-",
+		"prefix=k%253FSignature%253D00&acl":      "prefix=k%253F…&acl",
+		"%57ebIdentityToken=eyJ":                 "%…",
+
+		// The client has spoiled the separators.
+		`partNumber=1\u0026Signature=00`:           `partNumber=1\…`,
+		"partNumber=1%26Signature%3D00":            "partNumber=1%26…",
+		"partNumber=1;Signature=00&c=d":            "partNumber=1;…&c=-",
+		`partNumber\u003d1\u0026Signature\u003d00`: `partNumber\…`,
+		"a&#x3D;1&amp;Signature&#x3D;00":           "a&#…&amp;…&#…",
 	} {
-		if got := URL(raw); got != want {
+		if got := Query(raw); got != want {
 			t.Errorf("%s: got %s, want %s", raw, got, want)
 		}
 	}
@@ -61,7 +70,7 @@ func TestHeaders(t *testing.T) {
 		"Referer": {"http://s3/b/page.html?X-Amz-Expires=60&X-Amz-Signature=00"}, "X-Original-Uri": {"/b/k?Signature=00"}}
 	want := http.Header{"Authorization": {"-"}, "X-Amz-Security-Token": {"-"}, "Range": {"bytes=0-1"},
 		"X-Amz-Server-Side-Encryption-Customer-Key": {"-"}, "Proxy-Authorization": {"-"},
-		"Referer": {"http://s3/b/page.html?X-Amz-Expires=60&X-Amz-Signature=-"}, "X-Original-Uri": {"/b/k?Signature=-"}}
+		"Referer": {"http://s3/b/page.html?…"}, "X-Original-Uri": {"/b/k?…"}}
 	if got := Headers(h); !reflect.DeepEqual(got, want) {
 		t.Errorf("the redacted headers: got %v, want %v", got, want)
 	}

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/security/redact"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
@@ -116,7 +115,7 @@ func (s *followers) add(o *request.Outcome, secure bool) {
 		s.failures = append(s.failures, row)
 	}
 	for lines, f := range s.byChannel {
-		unwanted := f.onlyFailed && o.Response.Status < http.StatusBadRequest
+		unwanted := f.onlyFailed && o.Status < http.StatusBadRequest
 		if unwanted {
 			continue
 		}
@@ -147,29 +146,18 @@ const traceTypeS3 = 4
 
 // traceEntry returns a request in the form of MinIO's API, without secrets.
 func traceEntry(o *request.Outcome) any {
-	r := o.Request
-	w := o.Response
-	took := o.Took
 	type object = map[string]any
-	path := redact.Text(r.Received.URL.Path)
-	_, failure := o.Failure()
-	untilFirstByte := time.Duration(0)
-	if !w.Started.IsZero() {
-		untilFirstByte = w.Started.Sub(r.Start)
-	}
 	return object{
-		"type": traceTypeS3, "nodename": r.Received.Host, "funcname": "s3." + r.Operation(), "time": r.Start,
-		"path": path, "dur": took, "error": redact.Text(failure),
+		"type": traceTypeS3, "nodename": o.ReceivedHost(), "funcname": "s3." + o.Op, "time": o.Start,
+		"path": o.Path(), "dur": o.Took, "error": o.Reason(),
 		"http": object{
 			"request": object{
-				"time": r.Start, "proto": r.Proto, "method": r.Method, "path": path,
-				"rawquery": redact.Query(r.Received.URL.RawQuery), "headers": redact.Headers(r.Received.Header),
-				"client": r.Remote(),
+				"time": o.Start, "proto": o.Proto, "method": o.Method(), "path": o.Path(),
+				"rawquery": o.Query(), "headers": o.Headers(), "client": o.Remote(),
 			},
-			"response": object{"time": r.Start.Add(took), "headers": redact.Headers(w.Header()),
-				"statuscode": w.Status},
-			"stats": object{"inputbytes": max(r.ContentLength, 0), "outputbytes": w.Bytes, "latency": took,
-				"timetofirstbyte": untilFirstByte},
+			"response": object{"time": o.Start.Add(o.Took), "headers": o.ResponseHeaders(), "statuscode": o.Status},
+			"stats": object{"inputbytes": max(o.ContentLength, 0), "outputbytes": o.Sent, "latency": o.Took,
+				"timetofirstbyte": o.UntilResponse},
 		},
 	}
 }

@@ -2,12 +2,10 @@ package admin
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
@@ -43,21 +41,22 @@ func hidesCause(status int) bool {
 
 // hasFailed reports whether a request has failed, perhaps after it has sent the status of a success.
 func hasFailed(o *request.Outcome) bool {
-	if o.Response.Status >= http.StatusMultipleChoices {
+	if o.Status >= http.StatusMultipleChoices {
 		return o.HasFailureStatus()
 	}
-	return o.Err != nil || o.Response.Abort || o.FirstRefusal() != nil
+	_, hasRefusedKey := o.FirstRefusal()
+	return o.HasError() || o.Aborted || hasRefusedKey
 }
 
 // maxRowText is the length in bytes at which a text of a row is cut off. The longest key fits.
 const maxRowText = 1100
 
-// rowText returns a short copy of text without secrets. A substring would keep the whole request line in memory.
+// rowText returns a short copy of text. A substring would keep the whole request line in memory.
 func rowText(text string) string {
 	if len(text) > maxRowText {
-		text = text[:maxRowText] + "…"
+		text = text[:maxRowText] + redact.Ellipsis
 	}
-	return strings.Clone(redact.Text(strings.ToValidUTF8(text, "?")))
+	return strings.Clone(strings.ToValidUTF8(text, "?"))
 }
 
 // newTraceRow returns the row of a request that has ended.
@@ -70,73 +69,72 @@ func newTraceRow(o *request.Outcome, secure bool) *traceRow {
 		*text = rowText(*text)
 	}
 	lacksBucket := row.Bucket == "" || row.Code == s3err.NoSuchBucket.Code || row.Code == s3err.InvalidBucketName.Code
-	row.NamesObject = row.NamesObject && row.Key == key && !lacksBucket
+	isWholeKey := row.Key == key && !strings.HasSuffix(key, redact.Ellipsis)
+	row.NamesObject = row.NamesObject && isWholeKey && !lacksBucket
 	return &row
 }
 
 // missingCORSRule says what a refused preflight has asked for, which the message of AWS does not.
-func missingCORSRule(h http.Header) string {
-	text := "No CORS rule allows " + h.Get("Access-Control-Request-Method") + " from " + h.Get("Origin")
-	if names := h.Get("Access-Control-Request-Headers"); names != "" {
+func missingCORSRule(o *request.Outcome) string {
+	text := "No CORS rule allows " + o.Header("Access-Control-Request-Method") + " from " + o.Header("Origin")
+	if names := o.Header("Access-Control-Request-Headers"); names != "" {
 		text += " with the headers " + names
 	}
 	return text + "."
 }
 
-// summarize returns a row whose texts are not yet shortened and redacted.
+// summarize returns a row whose texts are not yet shortened.
 func summarize(o *request.Outcome, secure bool) traceRow {
-	r := o.Request
+	key := o.Key()
 	s := traceRow{
-		ID: r.ID, Time: r.Start, Took: o.Took, Status: o.Response.Status, Failed: hasFailed(o),
-		OfConsole: r.IsOfConsole(), NamesObject: r.Key != "",
-		Operation: r.Operation(), Bucket: r.Bucket, Key: cmp.Or(r.Key, r.Query.Get("prefix")),
+		ID: o.ID, Time: o.Start, Took: o.Took, Status: o.Status, Failed: hasFailed(o),
+		OfConsole: o.IsOfConsole(), NamesObject: key != "",
+		Operation: o.Op, Bucket: o.Bucket(), Key: cmp.Or(key, o.Prefix()), Code: o.Code(),
 	}
-	s.Code, s.Reason = o.Failure()
-	if _, isInternal := errors.AsType[*ozerr.Error](o.Err); isInternal && !hidesCause(o.Response.Status) {
-		s.Reason = request.Translate(r, o.Err).Message
-	}
-	if o.ClientHasGone() {
+	switch {
+	case o.ClientHasGone():
 		s.Code = "ClientDisconnected" // as in MinIO
 		s.Reason = "The client has closed the connection, or stopped reading, before the end of the response."
+	case o.IsErrorOfStore() && !hidesCause(o.Status):
+		s.Reason = o.Message()
+	default:
+		s.Reason = o.Reason()
 	}
-	s.LacksCORSRule = r.Method == http.MethodOptions && s.Code == s3err.AccessForbidden.Code
+	s.LacksCORSRule = o.Method() == http.MethodOptions && s.Code == s3err.AccessForbidden.Code
 	if s.LacksCORSRule {
-		s.Reason = missingCORSRule(r.Header)
-	} else if method := r.Header.Get("Access-Control-Request-Method"); method != "" && o.Err != nil {
-		s.Reason = "For " + method + " from " + r.Header.Get("Origin") + ": " + s.Reason
+		s.Reason = missingCORSRule(o)
+	} else if method := o.Header("Access-Control-Request-Method"); method != "" && o.HasError() {
+		s.Reason = "For " + method + " from " + o.Header("Origin") + ": " + s.Reason
 	}
-	if source := r.Header.Get("X-Amz-Copy-Source"); source != "" && o.Err != nil {
+	if source := o.Header("X-Amz-Copy-Source"); source != "" && o.HasError() {
 		s.Reason = "Copying from " + source + ": " + s.Reason
 	}
-	if d := o.FirstRefusal(); d != nil && s.Code == "" {
+	if d, found := o.FirstRefusal(); found && s.Code == "" {
 		s.Key = d.Key
 		s.NamesObject = d.Key != ""
-		s.Code = d.Err.Code
-		s.Reason = d.Err.Message
+		s.Code = d.Code
+		s.Reason = d.Message
 	}
 
-	caller := r.Caller
-	if v := o.Verdict; v != nil {
-		caller = cmp.Or(v.Caller, caller)
+	if o.IsDecided() {
+		v := o.Verdict()
 		s.Operation = cmp.Or(v.Op, s.Operation)
 		if s.Code == s3err.AccessDenied.Code && !v.Allowed {
 			s.Action = v.Action
 			s.Resource = v.Resource
-			s.Reason = v.Reason
+			s.Reason = cmp.Or(v.Reason, s.Reason)
 		}
 	}
 
 	// An unknown access key may be a secret in the wrong field. Only known keys get to a comparison of signatures.
 	mayShowKey := !secure || s.Code == s3err.SignatureDoesNotMatch.Code
-	isPresigned := r.Query.Has("X-Amz-Credential") || r.Query.Has("AWSAccessKeyId")
-	hasCredentials := r.Auth.AccessKey != "" || r.Header.Get("Authorization") != "" || isPresigned
-	switch {
-	case caller != nil:
-		s.User = caller.String()
-	case !hasCredentials:
+	switch user := o.User(); {
+	case user != nil:
+		s.User = user.String()
+	case !o.HasCredentials():
 		s.User = identity.Anonymous
 	case mayShowKey:
-		s.User = r.Auth.AccessKey
+		s.User = o.AccessKey()
 	}
 	return s
 }

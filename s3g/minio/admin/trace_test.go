@@ -61,7 +61,7 @@ func TestTraceHidesLinksInKeys(t *testing.T) {
 	if err := lines.Err(); err != nil {
 		t.Fatal(err)
 	}
-	if got := lines.Text(); strings.Contains(got, "CONFIDENTIAL") || !strings.Contains(got, "X-Amz-Signature=…") {
+	if got := lines.Text(); strings.Contains(got, "CONFIDENTIAL") || !strings.Contains(got, "/photos/a?…") {
 		t.Errorf("got the line %q, want the key without its signature", got)
 	}
 }
