@@ -66,17 +66,15 @@ func (k *Service) checkUsableAsDefault(ctx context.Context, algorithm, keyID str
 			return s3err.Argument("ApplyServerSideEncryptionByDefault", "",
 				"a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or aws:kms:dsse")
 		}
-		return k.checkSupportsSSES3()
+		_, err := k.Wrap(ctx, sse.NewDataKey(), Spec{Algorithm: algorithm})
+		return err
 	case request.AlgorithmKMS:
-		if err := k.checkSupportsKMS(); err != nil {
+		// Test the KMS key by wrapping a throwaway data key, as MinIO does.
+		if k.cfg.KMS == nil { // the cluster keys may serve aws:kms
+			_, err := k.Wrap(ctx, sse.NewDataKey(), Spec{Algorithm: algorithm, KeyID: keyID})
 			return err
 		}
-		// Test the KMS key by wrapping a throwaway data key, as MinIO does.
 		const noEncryptionContext = ""
-		if k.cfg.KMS == nil { // the cluster keys serve aws:kms
-			_, _, err := k.cfg.ClusterKeys.WrapKMS(keyID, noEncryptionContext, sse.NewDataKey())
-			return kmsError(err)
-		}
 		_, err := k.cfg.KMS.Wrap(ctx, keyID, noEncryptionContext, sse.NewDataKey())
 		return kmsError(err)
 	case request.AlgorithmDSSE:

@@ -123,9 +123,21 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, spec Spec) (e clien
 		e.WrappedKey, e.KeyID = k.cfg.ClusterKeys.Wrap(key)
 		e.KeyChecksum = k.cfg.ClusterKeys.Checksum(e.KeyID)
 	default:
-		return k.wrapForKMS(ctx, key, spec)
+		if e, err = k.wrapForKMS(ctx, key, spec); err != nil {
+			return e, err
+		}
+	}
+	if k.mayOnlyDecrypt(&e) {
+		return e, s3err.NotImplemented.With("A secure store does not encrypt with the public demo key. " +
+			"Put a secret key before it, as in OZONE_SSE_KEYS=k1:$(openssl rand -base64 32),demo:..., " +
+			"keep a copy, and restart: see docs/guides/encryption.md.")
 	}
 	return e, nil
+}
+
+// mayOnlyDecrypt reports whether a data key must not encrypt any more bytes, because it is no secret.
+func (k *Service) mayOnlyDecrypt(e *client.Encryption) bool {
+	return k.cfg.ClusterKeys.IsWrappedByDemoKey(e.Kind, e.KeyID, e.Context, e.WrappedKey) && k.access.Secure
 }
 
 // wrapForKMS encrypts a data key for aws:kms. It uses Vault if there is one, and otherwise the cluster keys.
@@ -198,6 +210,10 @@ func (k *Service) PartEncrypter(r *request.Request, upload *client.Upload) (*Enc
 // same data key with a new salt.
 func (k *Service) AppendEncrypter(ctx context.Context, e *client.Encryption,
 	customer *CustomerKey) (*Encrypter, error) {
+	if k.mayOnlyDecrypt(e) {
+		return nil, s3err.NotImplemented.With("This object or upload was begun with the public demo key, with which " +
+			"a secure store does not encrypt. Upload it anew, with a secret key: see docs/guides/encryption.md.")
+	}
 	key, err := k.DataKey(ctx, e, customer)
 	if err != nil {
 		return nil, err
@@ -369,8 +385,9 @@ func SetManagedEncryptionHeaders(h http.Header, e *client.Encryption) {
 // checkSupportsSSES3 returns an error if the gateway does not support SSE-S3.
 func (k *Service) checkSupportsSSES3() error {
 	if k.cfg.ClusterKeys == nil {
-		return s3err.NotImplemented.With(
-			"This store has no key for server-side encryption with managed keys (ozone.s3g.sse.key.file).")
+		return s3err.NotImplemented.With("This store has no key for server-side encryption. " +
+			"Make one with: echo k1:$(openssl rand -base64 32). Keep a copy, and restart the server with the key in " +
+			"OZONE_SSE_KEYS or ozone.s3g.sse.key.file: see docs/guides/encryption.md.")
 	}
 	return nil
 }
@@ -382,12 +399,9 @@ func (k *Service) checkSupportsKMS() error {
 	}
 
 	// The store's own master keys, which are meant for SSE-S3, can stand in for a KMS if the operator has enabled that.
-	if ownKeys := k.cfg.ClusterKeys; ownKeys != nil {
-		enabledInSettings := k.cfg.StaticKMS
-		enabledInKeyFile := ownKeys.ServesKMS()
-		if enabledInSettings || enabledInKeyFile {
-			return nil
-		}
+	enabledInKeyFile := k.cfg.ClusterKeys != nil && k.cfg.ClusterKeys.ServesKMS()
+	if k.cfg.StaticKMS || enabledInKeyFile {
+		return k.checkSupportsSSES3()
 	}
 	return s3err.NotImplemented.With("Server-side encryption with aws:kms is not implemented: " +
 		"no KMS is configured. Use AES256, or configure one: see docs/guides/encryption.md.")

@@ -78,6 +78,9 @@ func (m MasterKeys) rewrapWithClusterKey(old client.DataKey) (client.DataKey, er
 	if sameClusterKey {
 		return old, nil
 	}
+	if m.ClusterKeys.IsWrappedByDemoKey(old.Kind, rewrapped.KeyID, old.Context, rewrapped.Wrapped) {
+		return old, errors.New("the newest key is the public demo key: put a secret key before it")
+	}
 	return rewrapped, nil
 }
 

@@ -39,6 +39,24 @@ func wrapWith(t *testing.T, keys MasterKeys, key sse.DataKey, spec Spec) *client
 	return &meta
 }
 
+func TestRewrapNeverMovesToTheDemoKey(t *testing.T) {
+	const demo = "demo:YSBwdWJsaWMga2V5LCBmb3IgZGVtbyB1c2Ugb25seS4=\n"
+	own := string(sse.NewKeyFile())
+	for _, c := range []struct {
+		first, second string
+		isRefused     bool
+	}{{demo, own, true}, {own, demo, false}} {
+		before, _ := sse.ParseKeyring([]byte(c.second))
+		during, _ := sse.ParseKeyring([]byte(c.first + c.second))
+		old := client.DataKey{Kind: sse.KindS3}
+		old.Wrapped, old.KeyID = before.Wrap(sse.NewDataKey())
+		got, err := MasterKeys{ClusterKeys: during}.Rewrapper()(t.Context(), old)
+		if (err != nil) != c.isRefused || (got.KeyID == old.KeyID) != c.isRefused {
+			t.Errorf("from %s: got the key %s and the error %v, want refused = %v", old.KeyID, got.KeyID, err, c.isRefused)
+		}
+	}
+}
+
 // After a rewrap, the newest keys alone decrypt the same data key, and a second rewrap changes nothing.
 func TestRewrapWithClusterKeys(t *testing.T) {
 	before := withKeys(t, "old:A", "tenant:B")

@@ -100,7 +100,7 @@ func (k *Keyring) add(id string, key []byte) {
 }
 
 func (k *Keyring) has(id string, key []byte) bool {
-	return slices.ContainsFunc(k.keys[id], func(own []byte) bool { return bytes.Equal(own, key) })
+	return k != nil && slices.ContainsFunc(k.keys[id], func(own []byte) bool { return bytes.Equal(own, key) })
 }
 
 // ReadKeyring reads a file of keys, which only its owner and its group may have permission to
@@ -145,7 +145,7 @@ func keyChecksum(id string, key []byte) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// Includes reports whether the keyring has every key of another one, under the same id.
+// Includes reports whether the keyring has every key of another one, under the same id. The keyring may be nil.
 func (k *Keyring) Includes(other *Keyring) bool {
 	for id, keys := range other.keys {
 		if slices.ContainsFunc(keys, func(key []byte) bool { return !k.has(id, key) }) {
