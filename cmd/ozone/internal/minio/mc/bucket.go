@@ -41,11 +41,11 @@ func (s *session) newMakeBucketCommand() *cobra.Command {
 		})
 	// For a path without an alias, "mb" creates a folder on this machine, as MinIO's client does.
 	inStores := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, paths []string) (err error) {
+	cmd.RunE = func(cmd *cobra.Command, paths []string) error {
 		for _, path := range paths {
-			if s.isNewFolder(path) {
-				err = os.MkdirAll(path, 0o777)
-				err = s.printIfOK(err, "Bucket created successfully `%s`.\n", path)
+			local, err := s.isLocal(path)
+			if local && err == nil {
+				err = s.printIfOK(makeFolder(path), "Bucket created successfully `%s`.\n", path)
 			} else {
 				err = inStores(cmd, []string{path})
 			}
@@ -63,19 +63,20 @@ func (s *session) newMakeBucketCommand() *cobra.Command {
 	return cmd
 }
 
-// isNewFolder reports whether "mc mb" should create path as a local folder, rather than as a bucket in a store. Some
-// scripts run "mc mb /data/photos" on the data directory of a server, which then turns the folder into a bucket.
-func (s *session) isNewFolder(path string) bool {
-	local, err := s.isLocal(path)
-	if err != nil || !local {
-		return false
+// makeFolder is "mc mb" for a local path. Some scripts run "mc mb /data/photos", or "mc mb photos", on the data
+// directory of a server, which then turns the folder into a bucket.
+func makeFolder(path string) error {
+	if first, _, hasSlash := strings.Cut(path, "/"); hasSlash {
+		if err := checkIsNoMissingAlias(first, path); err != nil {
+			return err
+		}
 	}
-
-	// A path with a misspelled alias looks local too. To catch that mistake, require that the parent folder exists,
-	// although MinIO's client does not.
-	parent := filepath.Dir(filepath.Clean(path))
-	_, err = os.Stat(parent)
-	return err == nil
+	if filepath.IsAbs(path) { // without the data directory, no server would see the folder
+		if _, err := os.Stat(filepath.Dir(filepath.Clean(path))); err != nil {
+			return err
+		}
+	}
+	return os.MkdirAll(path, 0o777)
 }
 
 func (s *session) newRemoveBucketCommand() *cobra.Command {

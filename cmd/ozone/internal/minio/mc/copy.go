@@ -166,7 +166,7 @@ func (s *session) copyFile(ctx context.Context, source, to string, into bool, o 
 	if name == "" {
 		return errors.New("it is a folder; copy it with --recursive")
 	}
-	target, newName, err := s.destination(ctx, to, name, into)
+	target, newName, err := s.destination(ctx, from, name, to, into)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (s *session) copyFile(ctx context.Context, source, to string, into bool, o 
 
 // destination returns the folder and the name for the copy of a file. If targetPath is a folder, or mustBeFolder is
 // set, the copy goes into targetPath and keeps sourceName. Otherwise the last part of targetPath is the new name.
-func (s *session) destination(ctx context.Context, targetPath, sourceName string,
+func (s *session) destination(ctx context.Context, source folder, sourceName, targetPath string,
 	mustBeFolder bool) (folder, string, error) {
 	dir, lastPart, err := s.split(targetPath)
 	if err != nil {
@@ -196,7 +196,7 @@ func (s *session) destination(ctx context.Context, targetPath, sourceName string
 	if !isFolder {
 		return dir, lastPart, nil
 	}
-	subfolder, err := s.folderAt(targetPath)
+	subfolder, err := s.targetFolder(source, targetPath)
 	return subfolder, sourceName, err
 }
 
@@ -230,7 +230,7 @@ func (s *session) eachInFolder(ctx context.Context, sourcePath, targetPath strin
 	if err != nil {
 		return err
 	}
-	target, err := s.folderAt(targetPath)
+	target, err := s.targetFolder(source, targetPath)
 	if err != nil {
 		return err
 	}
@@ -275,9 +275,8 @@ func (s *session) copy(ctx context.Context, from folder, name string, to folder,
 	defer func() { _ = content.Close() }()
 
 	options = withMetadataOf(sourceMetadata, options)
-	// Encryption is not always inherited, because the target may have other keys or a default of its own.
-	if sourceMetadata.ServerSideEncryption != nil && keepsEncryption(ctx, from, to, name) {
-		options.ServerSideEncryption = sourceMetadata.ServerSideEncryption
+	if bucket, isRemote := to.(bucketFolder); isRemote && sourceMetadata.ServerSideEncryption != nil {
+		options.ServerSideEncryption = bucket.encryptionOfCopy(ctx, from, name, sourceMetadata.ServerSideEncryption)
 	}
 	if err := to.put(ctx, newName, content, size, options); err != nil {
 		return "", fmt.Errorf("%s: %w", newName, err)

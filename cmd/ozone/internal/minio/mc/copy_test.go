@@ -2,6 +2,9 @@ package mc
 
 import (
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -67,6 +70,47 @@ func TestCopiesStayEncrypted(t *testing.T) {
 	if got := header("d").Get(encrypt.SseKmsKeyID); got != header("a").Get(encrypt.SseKmsKeyID) {
 		t.Errorf("the renamed object has the key %s", got)
 	}
+}
+
+func TestCopiesInAnotherStoreStayEncrypted(t *testing.T) {
+	c := withFiles(t, ozonetest.Set("mini.s3g.kms.static", "true"),
+		ozonetest.Set("ozone.s3g.sse.keys", "key:"+strings.Repeat("A", 43)+"="))
+	other, err := url.Parse(ozonetest.Start(t).Endpoint()) // has another key, and no KMS
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.vars["MC_HOST_other"] = "http://user:password@" + other.Host
+	c.must("mb other/bucket")
+	s := session{getenv: func(name string) string { return c.vars[name] }}
+	store, err := s.target("other/bucket")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, kind := range []string{"sse-s3", "sse-kms key"} {
+		c.must("encrypt set " + kind + " my/bucket")
+		for _, command := range []string{"cp -r", "mirror", "mv -r"} {
+			c.must("cp dir/file my/bucket/a")
+			c.must(command + " my/bucket other/bucket")
+			info, err := store.StatObject(t.Context(), "bucket", "a", minio.StatObjectOptions{})
+			if got := info.Metadata.Get(encrypt.SseGenericHeader); got != "AES256" {
+				t.Errorf("%s of %s: the copy has the encryption %q (%v), want AES256", command, kind, got, err)
+			}
+			c.must("rm other/bucket/a")
+		}
+	}
+
+	// This store answers that all is well, and stores plain text.
+	forward := httputil.NewSingleHostReverseProxy(other)
+	careless := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Del(encrypt.SseGenericHeader)
+		forward.ServeHTTP(w, r)
+	}))
+	defer careless.Close()
+	c.vars["MC_HOST_careless"] = strings.Replace(careless.URL, "http://", "http://user:password@", 1)
+	c.must("cp dir/file my/bucket/a")
+	c.fails("mv my/bucket/a careless/bucket/b", "has not encrypted")
+	c.contains("cat my/bucket/a", "content")
+	c.fails("stat other/bucket/b", "")
 }
 
 func TestEmptyFilter(t *testing.T) {

@@ -216,31 +216,41 @@ func encryptionOf(info minio.ObjectInfo) (sse encrypt.ServerSide, err error) {
 	return sse, err
 }
 
-// keepsEncryption reports whether a copy of the encrypted object from/name should request the same server-side
-// encryption as the original.
-func keepsEncryption(ctx context.Context, from, to folder, name string) bool {
-	destination, isRemote := to.(bucketFolder)
-	if !isRemote {
-		return false
-	}
-	if !mayBeOneStore(ctx, from, to, name) {
-		return false // another store has other encryption keys
-	}
-	if source, _ := from.(bucketFolder); source.bucket == destination.bucket {
-		return true
+// encryptionOfCopy returns the encryption to request for a copy in b of from/name, which is encrypted with original.
+// It is nil if the default of the bucket applies.
+func (b bucketFolder) encryptionOfCopy(ctx context.Context, from folder, name string,
+	original encrypt.ServerSide) encrypt.ServerSide {
+	isOneStore := mayBeOneStore(ctx, from, b, name)
+	if source, _ := from.(bucketFolder); isOneStore && source.bucket == b.bucket {
+		return original
 	}
 
 	// In another bucket, that bucket's default encryption takes precedence. S3 reports a missing default as an error.
-	// Other errors are treated alike, which leaves the copy encrypted.
-	config, err := destination.GetBucketEncryption(ctx, destination.bucket)
-	hasDefault := err == nil && len(config.Rules) > 0
-	return !hasDefault
+	// Other errors are treated alike, which leaves the copy encrypted. A rule may also just block SSE-C.
+	config, err := b.GetBucketEncryption(ctx, b.bucket)
+	switch {
+	case err == nil && len(config.Rules) > 0 && config.Rules[0].Apply.SSEAlgorithm != "":
+		return nil
+	case isOneStore:
+		return original
+	}
+	return encrypt.NewSSE() // another store has other keys, and perhaps no KMS
 }
 
 func (b bucketFolder) put(ctx context.Context, name string, content io.Reader, size int64,
 	o minio.PutObjectOptions) error {
-	_, err := b.PutObject(ctx, b.bucket, b.key+name, content, size, o)
-	return err
+	made, err := b.PutObject(ctx, b.bucket, b.key+name, content, size, o)
+	if err != nil || o.ServerSideEncryption == nil {
+		return err
+	}
+	// Some stores ignore a request for encryption. A caller who may only write cannot find that out.
+	info, err := b.StatObject(ctx, b.bucket, b.key+name, minio.StatObjectOptions{VersionID: made.VersionID})
+	isPlain := err == nil && info.ETag == made.ETag && info.Metadata.Get(encrypt.SseGenericHeader) == ""
+	if !isPlain {
+		return nil
+	}
+	err = b.RemoveObject(ctx, b.bucket, b.key+name, minio.RemoveObjectOptions{VersionID: made.VersionID})
+	return errors.Join(errors.New("the target has not encrypted the copy of an encrypted object"), err)
 }
 
 func (b bucketFolder) remove(ctx context.Context, name string) error {
@@ -254,6 +264,11 @@ func (s *session) split(p string) (folder, string, error) {
 		return nil, "", err
 	}
 	if local {
+		if first, _, hasSlash := strings.Cut(p, "/"); hasSlash {
+			if err := checkIsNoMissingAlias(first, p); err != nil {
+				return nil, "", err
+			}
+		}
 		info, err := os.Stat(p)
 		isFolder := err == nil && info.IsDir()
 		if isFolder || strings.HasSuffix(p, "/") {
@@ -272,6 +287,28 @@ func (s *session) split(p string) (folder, string, error) {
 	name := t.key[nameStart:]
 	t.key = t.key[:nameStart]
 	return bucketFolder{t}, name, nil
+}
+
+// checkIsNoMissingAlias fails unless first, the first part of the local path p, is an existing folder. Otherwise a job
+// that has lost its alias, as under cron or sudo, would succeed on the local disk.
+func checkIsNoMissingAlias(first, p string) error {
+	if info, err := os.Stat(first + "/"); err == nil && info.IsDir() { // the root for an absolute path
+		return nil
+	}
+	return fmt.Errorf(`there is no alias %q, and no such folder; add the alias with `+
+		`"mc alias set %[1]s URL ACCESSKEY SECRETKEY", or write ./%s for a new folder on this machine`, first, p)
+}
+
+// targetFolder is folderAt for the target of a copy from source. A single new name is fine for a download. But a copy
+// of local files is surely meant for a store.
+func (s *session) targetFolder(source folder, p string) (folder, error) {
+	target, err := s.folderAt(p)
+	_, fromLocal := source.(localFolder)
+	_, toLocal := target.(localFolder)
+	if fromLocal && toLocal && !strings.Contains(p, "/") {
+		err = checkIsNoMissingAlias(p, p)
+	}
+	return target, err
 }
 
 // folderAt interprets a local or remote path as a folder, whether or not the path ends with a slash. For example,

@@ -170,3 +170,35 @@ func TestInterruptions(t *testing.T) {
 		}
 	}
 }
+
+// A job whose alias is missing, as under cron or sudo, must not succeed on the local disk.
+func TestMissingAliasIsNoNewFolder(t *testing.T) {
+	c := withFiles(t)
+	c.put("my/bucket/key", "content")
+	for _, command := range []string{
+		"cp dir/file store/backups/", "cp dir/file store/backups/file", "cp dir/file store/", "mv dir/file store/b",
+		"cp my/bucket/key store/b", "cp -r dir store/b", "cp -r dir store", "cp dir/file dir/file store",
+		"mv -r my/bucket store/b", "mirror dir store/b", "mirror dir store", "mirror my/bucket store/b",
+		"mb store/b", "mb store/",
+	} {
+		c.fails(command, `"mc alias set store URL ACCESSKEY SECRETKEY", or write ./store`)
+	}
+	c.fails("pipe store/b/key", `no alias "store"`)
+	if entries, _ := os.ReadDir("."); len(entries) != 1 {
+		t.Errorf("the current folder has %v, want only dir", entries)
+	}
+	c.contains("cat my/bucket/key", "content")
+
+	for command, file := range map[string]string{
+		"cp my/bucket/key file.txt":      "file.txt",
+		"cp my/bucket/key ./new/folder/": "new/folder/key",
+		"cp dir/file dir/new/":           "dir/new/file",
+		"mirror my/bucket download":      "download/key",
+		"mb ./made/below":                "made/below",
+	} {
+		c.must(command)
+		if _, err := os.Stat(file); err != nil {
+			t.Errorf("mc %s: %v", command, err)
+		}
+	}
+}

@@ -35,7 +35,7 @@ func (s *session) newMirrorCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			to, err := s.folderAt(args[1])
+			to, err := s.targetFolder(from, args[1])
 			if err != nil {
 				return err
 			}

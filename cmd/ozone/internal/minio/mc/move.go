@@ -44,7 +44,7 @@ func (s *session) moveFile(ctx context.Context, source, targetPath string) error
 		return errors.New("it is a folder; move it with --recursive")
 	}
 	const mustBeFolder = false
-	to, newName, err := s.destination(ctx, targetPath, name, mustBeFolder)
+	to, newName, err := s.destination(ctx, from, name, targetPath, mustBeFolder)
 	if err != nil {
 		return err
 	}
