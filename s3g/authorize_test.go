@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
@@ -29,6 +30,8 @@ type town struct {
 	cluster *ozonetest.Cluster
 	signers map[string]signer
 	log     *syncBuffer
+	// byPathAlone makes requests for .snapshot/ those of an application. Otherwise they are like the console's.
+	byPathAlone bool
 }
 
 func newTown(t *testing.T) *town {
@@ -51,6 +54,9 @@ func (w *town) do(who, op, body string, header ...string) (int, string, string) 
 	return answer(w, w.signers[who].request(w, method, w.url+path, body, func(r *http.Request) {
 		for i := 0; i+1 < len(header); i += 2 {
 			r.Header.Set(header[i], header[i+1])
+		}
+		if strings.Contains(path+r.Header.Get("X-Amz-Copy-Source"), snapshotpath.Root) && !w.byPathAlone {
+			r.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&"+snapshotpath.Parameter, "&")
 		}
 	}))
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	miniosigner "github.com/minio/minio-go/v7/pkg/signer"
+
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
@@ -65,6 +67,48 @@ func TestThePastHasActionsOfItsOwn(t *testing.T) {
 	}
 	w.reads(w.historian(w.clerk("s3:GetObject")), "/bucket/.snapshot/s/k", treasure)
 	w.fails("root", "GET /bucket/.snapshot/2099-01-01T00:00:00Z/k", "", 400, "InvalidRequest")
+}
+
+// An application may put a visitor's text into a key. That must not show what was deleted.
+func TestPathOpensTheHistoryOnlyIfAPolicyNamesIt(t *testing.T) {
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	w.ok("alice", "PUT /bucket/k", treasure)
+	w.snapshot("s")
+	w.ok("alice", "DELETE /bucket/k", "")
+	const source = "x-amz-copy-source"
+	w.byPathAlone = true
+	for _, who := range []string{"root", "alice"} {
+		for _, op := range []string{"GET /bucket/.snapshot/s/k?", "GET /bucket/.snapshot/s/k?tagging&",
+			"GET /bucket?prefix=.snapshot/s/&", "GET /bucket?list-type=2&prefix=.snapshot/&"} {
+			if status, _, body := w.do(who, op, ""); status != 403 || !strings.Contains(body, "OzoneHistoryAccess") {
+				t.Errorf("%s: %s: got %d %s, want 403 with the remedy", who, op, status, body)
+			}
+			w.ok(who, op+"x-ozone-history", "")
+		}
+		w.denied(who, "GET /bucket/.snapshot/s/missing", "")
+		w.denied(who, "GET /bucket/.snapshot/s/k%3Fx-ozone-history", "")
+		w.denied(who, "PUT /bucket/copy", "", source, "/bucket/.snapshot/s/k")
+		w.fails(who, "GET /bucket/copy", "", 404, "NoSuchKey")
+	}
+	w.ok("root", "PUT /bucket/copy?x-ozone-history", "", source, "/bucket/.snapshot/s/k")
+	w.denied("bob", "GET /bucket/.snapshot/s/k?x-ozone-history", "")
+	w.denied(w.clerk("*"), "GET /bucket/.snapshot/s/k", "")
+	w.signers["carol"] = signer{"carol", w.cluster.Secret(t, "carol")}
+	w.ok("alice", "PUT /bucket?policy", policyOf("Allow carol GetObject /*"))
+	w.reads(w.historian("carol"), "/bucket/.snapshot/s/k", treasure)
+
+	// Version 2 does not sign the parameter, so a visitor could add it to a link.
+	request, err := http.NewRequestWithContext(t.Context(), "GET", w.url+"/bucket/.snapshot/s/k?x-ozone-history", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	root := w.signers["root"]
+	const virtualHost = false
+	link := miniosigner.PreSignV2(*request, root.key, root.secret, 60, virtualHost)
+	if status, code, _ := answer(w, link); code != "AccessDenied" {
+		t.Errorf("a link of version 2: got %d %s, want AccessDenied", status, code)
+	}
 }
 
 // The second Kim has all rights to the bucket with her name, but not to what the first one has deleted.

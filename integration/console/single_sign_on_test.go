@@ -180,7 +180,8 @@ func TestSingleSignOnHidesThePastOfAnAddress(t *testing.T) {
 		s.expect(signOnRoot, "cp FILE s/homes/"+folder+"/diary", true)
 		later := time.Now().Add(time.Second).Truncate(time.Second)
 		past := "cat s/homes/.snapshot/" + later.UTC().Format(time.RFC3339) + "/" + folder + "/diary"
-		testenv.Eventually(t, "the past to exist", func() bool { _, ok := s.mc(signOnRoot, past); return ok })
+		rewound := "cat s/homes/" + folder + "/diary --rewind " + later.UTC().Format(time.RFC3339)
+		testenv.Eventually(t, "the past to exist", func() bool { _, ok := s.mc(signOnRoot, rewound); return ok })
 		s.expect(keys, "cat s/homes/"+folder+"/diary", true)
 		s.expect(keys, past, hasPast)
 	}

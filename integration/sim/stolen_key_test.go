@@ -299,7 +299,7 @@ func TestFirstImportIsOverwritten(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for i := range objects {
-			if s.ok(s.root, fmt.Sprint("GET /data/.snapshot/", before, "/", i), "") != content(i+1) {
+			if s.ok(s.root, fmt.Sprint("GET /data/.snapshot/", before, "/", i, "?x-ozone-history"), "") != content(i+1) {
 				s.t.Fatalf("object %d has changed", i)
 			}
 		}
@@ -331,7 +331,7 @@ func (s *smallStore) runCache(entries, writes int) {
 		_, err := s.admin.DeleteObjects(ctx, cache, []client.DeleteKey{{Key: fmt.Sprint(i - entries)}}, "")
 		s.must(err)
 	}
-	if got, want := s.ok(s.root, "GET /photos/.snapshot/"+before+"/p", ""), content(1); got != want {
+	if got, want := s.ok(s.root, "GET /photos/.snapshot/"+before+"/p?x-ozone-history", ""), content(1); got != want {
 		s.t.Errorf("the deleted photo has changed: got %.40q (%d bytes), want %.40q (%d bytes)", got, len(got), want, len(want))
 	}
 }

@@ -375,7 +375,9 @@ func (a *Control) enforce(r *request.Request, q *authz.Question, d authz.Decisio
 		d.Reason += " (the client's address is unknown, because its proxy is not in mini.s3g.proxies.trusted)"
 	}
 	r.Record.Decided(request.Verdict{Action: q.Action, Resource: q.Resource(), Decision: d})
-	if !d.Allowed {
+	if !d.Allowed && d.Advice != "" {
+		return s3err.AccessDenied.With(d.Advice)
+	} else if !d.Allowed {
 		return s3err.AccessDenied
 	}
 	// Only tests set this hook.

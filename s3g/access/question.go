@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
 // question translates a permission that r needs into a question for package authz. The bucket policy is left out, and
@@ -101,9 +103,14 @@ func addMinIOExceptions(question *authz.Question, operation string, isMainAction
 
 // pastOf returns what authz must know to decide on a read from the bucket's history.
 func (a *Control) pastOf(r *request.Request, need Need) *authz.Past {
+	// The virtual folder, such as ".snapshot/monday/", is in the URL or else in the source of a copy.
+	folder := cmp.Or(r.Folder.Prefix, r.SourceFolder.Prefix)
+	// Version 2 does not sign the parameter, so whoever has a link could add it.
+	isQuerySigned := r.Auth.Kind == sigv4.HeaderV4 || r.Auth.Kind == sigv4.QueryV4
+	meansThePast := isQuerySigned && r.Query.Has(snapshotpath.Parameter)
 	return &authz.Past{
-		// The virtual folder, such as ".snapshot/monday/", is in the URL or else in the source of a copy.
-		Folder:       cmp.Or(r.Folder.Prefix, r.SourceFolder.Prefix),
+		Folder:       folder,
+		OnlyByPath:   folder != "" && !meansThePast,
 		BeforeCaller: func() bool { return a.mayPredateCaller(r, need) },
 	}
 }

@@ -19,6 +19,9 @@ import (
 // Root is the folder that contains the folders of the past.
 const Root = ".snapshot/"
 
+// Parameter is the query parameter by which an S3 client says that it means to read the past. A key cannot carry it.
+const Parameter = "x-ozone-history"
+
 // Store is the part of *client.Client that paths need.
 type Store interface {
 	ListObjects(ctx context.Context, ref client.BucketRef, o client.ListOptions) (client.Listing, error)

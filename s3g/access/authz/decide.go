@@ -93,10 +93,14 @@ func (q *Question) Resource() string {
 type Decision struct {
 	Allowed bool
 	Reason  string
+	Advice  string // for a caller who is denied, and who does not see the reason; usually ""
 }
 
-func allow(format string, args ...any) Decision { return Decision{true, fmt.Sprintf(format, args...)} }
-func deny(format string, args ...any) Decision  { return Decision{false, fmt.Sprintf(format, args...)} }
+func allow(format string, args ...any) Decision {
+	return Decision{Allowed: true, Reason: fmt.Sprintf(format, args...)}
+}
+
+func deny(format string, args ...any) Decision { return Decision{Reason: fmt.Sprintf(format, args...)} }
 
 // Decide returns whether the caller may perform the action, and why. If evaluating the policies takes more work than
 // the request's Budget permits, the action is denied.

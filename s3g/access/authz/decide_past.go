@@ -2,6 +2,7 @@ package authz
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 )
@@ -18,6 +19,8 @@ const (
 type Past struct {
 	// Folder is the folder in which the request looks, such as ".snapshot/monday/"; "" if it names no path.
 	Folder string
+	// OnlyByPath means that nothing but Folder asks for the past.
+	OnlyByPath bool
 	// BeforeCaller reports whether the state may be older than the caller. It is rarely called.
 	BeforeCaller func() bool
 }
@@ -33,6 +36,13 @@ func (q *Question) decidePast() Decision {
 	decision := today.decideWithReadHistory()
 	if !decision.Allowed {
 		return decision
+	}
+
+	// An application may put a visitor's text into a key, and usually has far more rights than it needs.
+	if q.Past.OnlyByPath && !today.aboutHistory().isNamedByPolicy() {
+		const advice = "A path below .snapshot/ needs a policy that names " + ReadHistory + ". " +
+			"Use the key of a user who has the policy OzoneHistoryAccess."
+		return Decision{Reason: "a path opens the history only if a policy names " + ReadHistory, Advice: advice}
 	}
 
 	// The history must not be a way around a Deny on older versions, or on a folder such as ".snapshot/".
@@ -112,13 +122,38 @@ func withoutKey(keys ConditionKeys, name string) ConditionKeys {
 	return changedKeys{ConditionKeys: keys, name: name, values: nil}
 }
 
-// decideWithReadHistory is like Decide, but also requires the caller to have the right ReadHistory on the bucket.
-func (q Question) decideWithReadHistory() Decision {
-	history := Question{
+// aboutHistory returns the question whether the caller has the right ReadHistory on the bucket.
+func (q *Question) aboutHistory() *Question {
+	return &Question{
 		Caller: q.Caller, Principal: q.Principal, Action: ReadHistory, Bucket: q.Bucket,
 		ConditionKeys: q.ConditionKeys, Budget: q.Budget,
 	}
-	if d := history.Decide(); !d.Allowed {
+}
+
+// isNamedByPolicy reports whether an Allow that spells out the action applies to q. It may be in a policy of the
+// caller, or in that of its session or access key.
+func (q *Question) isNamedByPolicy() bool {
+	if q.Principal == nil {
+		return false
+	}
+	policies := slices.Clone(q.Principal.Policies)
+	for _, limit := range q.Principal.Limits {
+		policies = append(policies, limit.Policies...)
+	}
+	for _, policy := range policies {
+		for _, s := range policy.statements {
+			namesAction := !s.notAction && slices.Contains(s.actions, strings.ToLower(q.Action))
+			if s.allow && namesAction && s.appliesTo(q) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// decideWithReadHistory is like Decide, but also requires the caller to have the right ReadHistory on the bucket.
+func (q Question) decideWithReadHistory() Decision {
+	if d := q.aboutHistory().Decide(); !d.Allowed {
 		return deny("reading the history needs %s: %s", ReadHistory, d.Reason)
 	}
 	d := q.Decide()

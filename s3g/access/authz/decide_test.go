@@ -161,7 +161,8 @@ func TestReasons(t *testing.T) {
 		{world{writer: "owner"}, "", "s3:GetObject", `{false neither policy nor the ACL of the object grants READ}`},
 		{world{writer: "owner"}, "other", "s3:DeleteBucket", `{false not the owner of the bucket, and no policy allows it}`},
 	} {
-		if got := fmt.Sprint(tc.decide(t, tc.caller, tc.action)); got != tc.want {
+		d := tc.decide(t, tc.caller, tc.action)
+		if got := fmt.Sprintf("{%v %s}", d.Allowed, d.Reason); got != tc.want {
 			t.Errorf("%s, want %s", got, tc.want)
 		}
 	}

@@ -90,6 +90,8 @@ func questionWith(t *testing.T, facts string) *authz.Question {
 			q.EveryKey = true
 		case "past":
 			q.Past = &authz.Past{Folder: ".snapshot/s/", BeforeCaller: func() bool { return rest == "before-caller" }}
+		case "by-path":
+			q.Past.OnlyByPath = true
 		case "has": // CONDITION-KEY VALUES, or - for an empty value
 			values[first] = strings.Fields(second)
 			if second == "-" {
@@ -296,6 +298,13 @@ func TestHistoryIsNoWayAroundAPolicy(t *testing.T) {
 	list := "ask s3:ListBucket\nno-object\nhas s3:prefix a"
 	checkRefusals(t, map[string][]string{
 		"right to the history": {"past", mayRead, "<|" + mayHistory + ">"},
+		"path of root":         {"past", "root", "<by-path|>"},
+		"path of the owner":    {"past", "caller bob", "bucket-owner bob", "object-owner bob", "<by-path|>"},
+		"path by wildcard":     {"past", "by-path", mayAll, "policy Allow ozone:<*|ReadHistory> *"},
+		"path by exclusion":    {"past", "by-path", mayAll, "policy Allow <!|>ozone:ReadHistory *"},
+		"path for MinIO":       {"past", "by-path", mayRead, "policy MinIO Allow <admin:*|ozone:ReadHistory> *"},
+		"path in other bucket": {"past", "by-path", mayAll, "policy Allow ozone:ReadHistory <c|b>"},
+		"path of root's key":   {"past", "by-path", "root", "strict-limit Allow s3:*,ozone:<*|ReadHistory> *"},
 		"right today":          {"past", mayHistory, "<|" + mayRead + ">"},
 		"public policy":        {"past", mayHistory, "bucket-policy <*|ann> Allow s3:GetObject b/*"},
 		"public ACL":           {"past", mayHistory, list, "bucket-acl <users|ann> READ"},

@@ -2,11 +2,14 @@
 
 import { count, guard, h, notify, size } from './dom.js';
 
-/** Saves an object to disk. The link is signed now, so that it has not expired. */
-export function download(app, bucket, key, version) {
+/**
+ * Saves an object to disk. The link is signed now, so that it has not expired.
+ * @param {Record<string, string>} more further query parameters
+ */
+export function download(app, bucket, key, version, more = {}) {
   const name = key.split('/').filter(Boolean).pop() ?? key;
   const escaped = encodeURIComponent(name).replace(/['()*]/g, escape);
-  const query = { 'response-content-disposition': `attachment; filename*=UTF-8''${escaped}` };
+  const query = { ...more, 'response-content-disposition': `attachment; filename*=UTF-8''${escaped}` };
   if (version) query.versionId = version;
   h('a', { href: app.s3.link({ bucket, key, query }, 3600), download: name }).click();
 }

@@ -82,13 +82,16 @@ function fork(app, bucket, at) {
   });
 }
 
+/** Without this parameter, a path below .snapshot/ is closed even to the administrator. */
+const meansThePast = { 'x-ozone-history': '' };
+
 /** Reads the folder at the chosen point in time and shows it. */
 async function fill(view) {
   const { app, bucket, prefix, at, list } = view, root = `.snapshot/${at}/`;
   if (list.isConnected) history.replaceState(null, '', app.url({ bucket, view: 'history', prefix, at }));
   view.reading?.abort();
   const { signal } = view.reading = new AbortController();
-  const content = await readFolder(app.s3, { bucket, prefix: root + prefix }, view.rows, signal)
+  const content = await readFolder(app.s3, { bucket, prefix: root + prefix, query: meansThePast }, view.rows, signal)
     .then(found => table(view, root, found), error => signal.aborted ? [] : [app.explain(error, '', () => fill(view))]);
   if (!signal.aborted) list.replaceChildren(h('h2', {}, isTime(at) ? ['As it was on ', time(at, 'medium')] : `Snapshot ${at}`), ...content);
 }
@@ -101,7 +104,7 @@ function table(view, root, { folders, objects, next }) {
   h('td', { class: 'size' }), h('td', { class: 'date' }), h('td', { class: 'tools' }));
   const objectRow = o => h('tr', {}, h('td', { class: 'name' }, fileIcon(o.key), shortName(nameOf(o.key))),
     h('td', { class: 'size', title: count(o.size, 'byte') }, size(o.size)), h('td', { class: 'date' }, time(o.modified)),
-    h('td', { class: 'tools' }, iconButton('download', `Download ${nameOf(o.key)}`, () => download(app, bucket, o.key))));
+    h('td', { class: 'tools' }, iconButton('download', `Download ${nameOf(o.key)}`, () => download(app, bucket, o.key, '', meansThePast))));
   const more = () => { view.rows += step; fill(view); };
   return [h('div', { class: 'card' }, h('table', { class: 'list flow' },
     h('thead', {}, h('tr', {}, h('th', {}, 'Name'), h('th', { class: 'size' }, 'Size'), h('th', { class: 'date' }, 'Modified'),

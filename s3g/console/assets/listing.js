@@ -57,8 +57,8 @@ export async function readFolder(s3, page, n, signal, token = '') {
 }
 
 /** Sends one request. It leaves out old versions, and the object that stands for the folder itself. */
-async function list(s3, { bucket, prefix = '', deleted }, options) {
-  const listed = await s3[deleted ? 'versions' : 'list'](bucket, { prefix, ...options });
+async function list(s3, { bucket, prefix = '', deleted, query = {} }, options) {
+  const listed = await s3[deleted ? 'versions' : 'list'](bucket, { prefix, query, ...options });
   return { ...listed, objects: listed.objects.filter(o => o.key !== prefix && (!deleted || o.latest)) };
 }
 

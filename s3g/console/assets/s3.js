@@ -60,7 +60,7 @@ function keyPath(key) {
   return parts.join(parts.some(p => p === '.' || p === '..') ? '%2F' : '/');
 }
 
-/** @typedef {{prefix?: string, delimiter?: string, token?: string, limit?: number, signal?: AbortSignal}} ListOptions */
+/** @typedef {{prefix?: string, delimiter?: string, token?: string, limit?: number, signal?: AbortSignal, query?: Record<string, string>}} ListOptions */
 
 export class S3 {
   /** secure is the mode of the server. user has accessKey and secretKey; null: requests are not signed. */
@@ -144,8 +144,8 @@ export class S3 {
    * @param {string} bucket
    * @param {ListOptions} options
    */
-  async list(bucket, { prefix = '', delimiter = '', token = '', limit = maxKeys, signal } = {}) {
-    const query = { 'list-type': '2', prefix, 'max-keys': String(limit), 'ozone-milliseconds': '' };
+  async list(bucket, { prefix = '', delimiter = '', token = '', limit = maxKeys, signal, query: more } = {}) {
+    const query = { ...more, 'list-type': '2', prefix, 'max-keys': String(limit), 'ozone-milliseconds': '' };
     if (delimiter) query.delimiter = delimiter;
     if (token) query['continuation-token'] = token;
     const xml = await (await this.send('GET', { bucket, query, signal })).text();

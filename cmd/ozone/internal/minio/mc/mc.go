@@ -32,6 +32,7 @@ type session struct {
 	quiet     bool   // --quiet
 	json      bool   // --json
 	version   string // --version-id
+	rewindsTo string // --rewind, as a folder such as .snapshot/TIME/
 
 	sourceByTarget map[string]string // the source of each target, if cp has several sources
 }

@@ -151,9 +151,11 @@ func TestInterruptedMirrorRemovesNothing(t *testing.T) {
 // --rewind reads the history, so it works without versioning.
 func TestRewind(t *testing.T) {
 	c := newClient(t)
-	c.vars["MC_HOST_my"] = strings.Replace(ozonetest.Start(t).Endpoint(), "http://", "http://user:password@", 1)
+	store := ozonetest.Start(t, ozonetest.Fixture())
+	c.vars["MC_HOST_my"] = strings.Replace(store.Endpoint(), "http://", "http://test:test-secret@", 1)
 	c.must("mb my/bucket")
 	c.put("my/bucket/dir/key", "first")
+	c.must("tag set my/bucket/dir/key a=b")
 	before := time.Now().Truncate(time.Second).Add(time.Second)
 	time.Sleep(time.Until(before)) // points in time are whole seconds
 	c.must("rm my/bucket/dir/key")
@@ -162,6 +164,8 @@ func TestRewind(t *testing.T) {
 	c.contains("cat my/bucket/dir/key"+rewind, "first")
 	c.must("cp -r my/bucket/dir my/bucket/back" + rewind)
 	c.contains("cat my/bucket/back/dir/key", "first")
+	c.contains("stat my/bucket/dir/key"+rewind, "key")
+	c.fails("cat my/bucket/.snapshot/"+before.UTC().Format(time.RFC3339)+"/dir/key", "ozone:ReadHistory")
 	c.fails("ls my --rewind 1m", "needs ALIAS/BUCKET")
 	c.fails("ls my/bucket --rewind 1d", "exists only since")
 }

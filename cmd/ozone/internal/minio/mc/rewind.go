@@ -2,9 +2,13 @@ package mc
 
 import (
 	"fmt"
+	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/minio/minio-go/v7/pkg/signer"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
@@ -31,6 +35,7 @@ func (s *session) withRewind(cmd *cobra.Command, targets int) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		s.rewindsTo = snapshotpath.Root + at.UTC().Format(time.RFC3339) + "/"
 		for i, path := range args[:len(args)-targets] {
 			alias, rest, _ := strings.Cut(path, "/")
 			bucket, key, _ := strings.Cut(rest, "/")
@@ -39,12 +44,38 @@ func (s *session) withRewind(cmd *cobra.Command, targets int) *cobra.Command {
 			if !isInStore || bucket == "" {
 				return fmt.Errorf("%s: --rewind needs ALIAS/BUCKET", path)
 			}
-			folder := snapshotpath.Root + at.UTC().Format(time.RFC3339)
-			args[i] = strings.Join([]string{alias, bucket, folder, key}, "/")
+			args[i] = alias + "/" + bucket + "/" + s.rewindsTo + key
 		}
 		return run(cmd, args)
 	}
 	return cmd
+}
+
+// rewinding tells the store that the requests for a folder of the past are meant so. minio-go has no option for a query
+// parameter of listings and tags, so the request is signed anew.
+type rewinding struct {
+	http.RoundTripper
+	folder string // "" without --rewind
+	keys   alias
+}
+
+// signedRegion finds the region in the header Authorization.
+var signedRegion = regexp.MustCompile(`/([^/]*)/s3/aws4_request,`)
+
+func (t rewinding) RoundTrip(r *http.Request) (*http.Response, error) {
+	query := r.URL.Query()
+	isInFolder := strings.Contains(r.URL.Path, t.folder) || strings.HasPrefix(query.Get("prefix"), t.folder)
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if t.folder == "" || !isInFolder || !isRead {
+		return t.RoundTripper.RoundTrip(r)
+	}
+	if region := signedRegion.FindStringSubmatch(r.Header.Get("Authorization")); region != nil {
+		r = r.Clone(r.Context())
+		query.Set(snapshotpath.Parameter, "")
+		r.URL.RawQuery = s3utils.QueryEncode(query)
+		r = signer.SignV4(*r, t.keys.AccessKey, t.keys.SecretKey, t.keys.SessionToken, region[1])
+	}
+	return t.RoundTripper.RoundTrip(r)
 }
 
 // parseRewind reads an age or a local time, in the forms of MinIO's client.
