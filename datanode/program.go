@@ -31,6 +31,9 @@ func Program() daemon.Program {
 // each locks a subdirectory (a slot) of its own.
 func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	log zerolog.Logger) (daemon.Service, error) {
+	if err := c.CheckOpenMode(dataAddress(c)); err != nil {
+		return nil, err
+	}
 	var locks daemon.Closers
 	if c.Bool("mini.datanode.dir.slots") {
 		slot, err := claimSlot(c)

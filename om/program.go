@@ -26,6 +26,13 @@ func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	if err != nil {
 		return nil, err
 	}
+	addresses := []string{cfg.Address, cfg.HTTPAddress}
+	if len(cfg.Peers) > 1 {
+		addresses = append(addresses, cfg.RaftListen)
+	}
+	if err := c.CheckOpenMode(addresses...); err != nil {
+		return nil, err
+	}
 	cfg.Traces = traces
 	return Open(cfg, log)
 }

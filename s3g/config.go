@@ -143,8 +143,6 @@ func FromConf(settings *conf.Config) (cfg Config, err error) {
 	cfg.Memory = memory.FromConf(settings)
 	cfg.WriteSettingsXML = settings.WriteXML // for the admin page /conf
 
-	// The status warns about running without authentication (open mode), unless the operator has accepted that.
-	cfg.OpenModeAccepted = settings.AcceptsOpenMode()
 	// Without authentication, or with the well-known default password, any website could use the store through a
 	// visitor's browser. So allow cross-origin requests only from local pages, unless the operator has listed origins.
 	cfg.LocalPagesOnly = cfg.admitsAnybody() && !settings.IsSet("mini.s3g.cors.origins")

@@ -88,22 +88,6 @@ func (s *Server) problems(now time.Time) (all []problems.Found) {
 	if regressions := s.regressions.Load(); regressions != nil {
 		all = append(all, *regressions...)
 	}
-	return append(all, s.openModeProblems()...)
-}
-
-// openModeProblems reports the addresses at which other machines can use S3 without authentication, unless the operator
-// has chosen that.
-func (s *Server) openModeProblems() (all []problems.Found) {
-	if s.cfg.Secure || s.cfg.OpenModeAccepted {
-		return nil
-	}
-	for _, address := range [...]string{s.HTTPAddr(), s.HTTPSAddr()} {
-		host, _, err := net.SplitHostPort(address)
-		if err != nil || net.ParseIP(host).IsLoopback() { // no listener, or only a local one
-			continue
-		}
-		all = append(all, problems.Found{Kind: problems.OpenMode, Items: []string{"S3 at " + address}})
-	}
 	return all
 }
 

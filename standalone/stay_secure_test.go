@@ -49,6 +49,7 @@ func TestForgottenSettingDoesNotOpenAStore(t *testing.T) {
 			err := c.SetDefaults(map[string]string{
 				"hdds.datanode.dir": dir + "/1," + dir + "/2", "hdds.container.ipc.port": "0",
 				"hdds.datanode.http-address": "", "ozone.om.address": "127.0.0.1:1", "ozone.admin.key.file": key,
+				"mini.published.ip": "127.0.0.1", // as in Compose, where open mode needs no setting
 			})
 			if err != nil {
 				t.Fatal(err)

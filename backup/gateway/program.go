@@ -26,6 +26,17 @@ func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	for _, name := range c.UnknownVariables("MINIO_") {
 		log.Warn().Msg(name + " has no effect on separate servers; docs/reference/configuration.md lists the settings")
 	}
+	addresses := []string{c.String("ozone.s3g.http-address"), c.String("mini.s3g.console.address"),
+		c.String("ozone.s3g.webadmin.http-address")}
+	if c.String("mini.s3g.tls.cert.file") != "" {
+		addresses = append(addresses, c.String("ozone.s3g.https-address"))
+	}
+	if c.String("mini.backup.to") != "" || c.String("mini.backup.from") != "" {
+		addresses = append(addresses, c.String("mini.backup.address"))
+	}
+	if err := c.CheckOpenMode(addresses...); err != nil {
+		return nil, err
+	}
 	cfg, err := FromConf(c)
 	if err != nil {
 		return nil, err

@@ -124,9 +124,6 @@ func TestComposeHA(t *testing.T) {
 	if !strings.Contains(status, "Servers") {
 		t.Errorf("want Servers in the status (error: %v), got:\n%v", err, status)
 	}
-	if strings.Contains(status, "Anyone can use") {
-		t.Errorf("want no warning for ports on 127.0.0.1, got:\n%v", status)
-	}
 	roles := c.run("exec", "-T", "om1", "ozone", "admin", "om", "roles")
 	found := regexp.MustCompile(`(?m)^(om\d) : LEADER`).FindStringSubmatch(roles)
 	if found == nil {

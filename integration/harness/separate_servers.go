@@ -105,6 +105,7 @@ func (l *layout) port(process string) string {
 func (l *layout) process(name, program, http string, own ...string) *Process {
 	p := NewProcess(name, l.o.Dir, filepath.Join(l.o.Bin, program))
 	p.HTTP = http
+	p.Args = []string{"-D", "ozone.security.enabled=false"} // a later argument overrides it
 	if node := l.o.Nodes[name]; node != "" {
 		p.Args = append(p.Args, "-D", "mini.machine.name="+node)
 	}

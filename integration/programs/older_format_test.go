@@ -96,6 +96,9 @@ func TestOlderDataAreRefusedUntouched(t *testing.T) {
 		cmd := exec.CommandContext(ctx, program, args[1:]...)
 		cmd.Env = []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=password of root",
 			"OZONE_BACKUP_PASSWORD=password of the backup"}
+		if args[0] != "ozone" {
+			cmd.Env = append(cmd.Env, "OZONE-SITE.XML_ozone.security.enabled=false")
+		}
 		out, err := cmd.CombinedOutput()
 		cancel()
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")

@@ -37,7 +37,7 @@ func (c *cluster) cure(quotes advice.Quotes, remedy func()) {
 	c.await("the store has no problems", 20*time.Minute, func() error {
 		status, err := c.admin.Status(c.ctx())
 		for _, p := range status.Problems {
-			if p.Kind != "unpatched-build" && p.Kind != "open-mode" {
+			if p.Kind != "unpatched-build" {
 				return fmt.Errorf("it has %+v", p)
 			}
 		}

@@ -231,7 +231,7 @@ func (c *cluster) startGateway(name string, p *process) {
 	}, ResponseHeaderTimeout: 2 * time.Minute}
 	cfg := gateway.Config{Config: s3g.DefaultConfig()}
 	cfg.Network, cfg.Transport, cfg.Hostname, cfg.BootID = p.network, transport, name, name
-	cfg.ClusterKeys, cfg.AdminKey, cfg.OpenModeAccepted = keys, c.adminKey, true
+	cfg.ClusterKeys, cfg.AdminKey = keys, c.adminKey
 	cfg.Backup = c.backup
 	cfg.Backup.Address = ":9860"
 	if c.changeGateway != nil {

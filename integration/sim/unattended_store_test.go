@@ -98,7 +98,7 @@ func newSiteWithDefaults(t *testing.T, l layout) *cluster {
 		cfg.Repair.FenceAfter, cfg.Lifecycle = defaults.Repair.FenceAfter, defaults.Lifecycle
 		cfg.Blocks.ContainerSize, cfg.Blocks.BlockSize, cfg.Repair.MinFree = 1<<20, 1<<20, cfg.Blocks.MinFree
 		cfg.Repair.BalancerMaxBytes = 4 << 20
-		cfg.Machine, cfg.BootID, cfg.AcceptsOpenMode = machine(cfg.ID), machine(cfg.ID), true
+		cfg.Machine, cfg.BootID = machine(cfg.ID), machine(cfg.ID)
 	}
 	c.changeDatanode = func(cfg *datanode.Config) {
 		cfg.MinFree = 2 << 20

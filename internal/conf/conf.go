@@ -179,21 +179,3 @@ func (c *Config) IsSet(key string) bool { return c.Source(key) != SourceDefault 
 
 // Warnings returns messages about unknown keys.
 func (c *Config) Warnings() []string { return slices.Clone(c.warnings) }
-
-// warnUnknown adds warnings for names that are neither keys nor referenced by other values.
-func (c *Config) warnUnknown() {
-	used := map[string]bool{}
-	for _, s := range c.set {
-		for _, name := range references(s.raw) {
-			used[name] = true
-		}
-	}
-	for name, s := range c.set {
-		if _, known := find(name); known || used[name] {
-			continue
-		}
-		c.warnings = append(c.warnings,
-			fmt.Sprintf("%s: unknown key %s is ignored%s", s.source, name, didYouMean(name)))
-	}
-	slices.Sort(c.warnings)
-}

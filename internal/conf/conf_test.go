@@ -151,10 +151,29 @@ func TestUnknownKeysWarn(t *testing.T) {
 	}
 }
 
+func TestServersRefuseUnknownKeysOfOurOwn(t *testing.T) {
+	for defines, wantRefusal := range map[string]bool{
+		"mini.om.lock.releas=false":                              true,
+		"mini.base=/d hdds.datanode.dir=/a":                      true,
+		"mini.base=/d hdds.datanode.dir=${mini.base}/a":          false,
+		"mini.dir.a=/d on=a hdds.datanode.dir=${mini.dir.${on}}": false,
+		"ozone.no.such=1 hdds.no.such=1":                         false,
+	} {
+		_, err := Load(Options{Defines: strings.Fields(defines), IsServer: true})
+		if (err != nil) != wantRefusal || (wantRefusal && !strings.Contains(err.Error(), "correct or remove")) {
+			t.Errorf("a server with %s: got the error %v, want a refusal: %t", defines, err, wantRefusal)
+		}
+		if c := load(t, strings.Fields(defines)...); wantRefusal && len(c.Warnings()) != 1 {
+			t.Errorf("a command with %s: got the warnings %q, want one", defines, c.Warnings())
+		}
+	}
+}
+
 func TestRemovedSettingIsRefused(t *testing.T) {
 	const name = "mini.s3g.source.url"
 	_, file := site(t, property(name, "http://minio:9000"))
 	for _, o := range []Options{{File: file}, {Defines: []string{name + "=x"}}, {Environ: []string{envPrefix + name + "=x"}}} {
+		o.IsServer = true
 		if _, err := Load(o); err == nil || !strings.Contains(err.Error(), name+" was removed") {
 			t.Errorf("%+v: got %v, want an error with %q", o, err, name+" was removed")
 		}

@@ -25,6 +25,8 @@ type Options struct {
 	Defines []string
 	// Environ is the environment in the form of os.Environ. nil means an empty one.
 	Environ []string
+	// IsServer refuses unknown keys that begin with "mini.", which otherwise cause a warning.
+	IsServer bool
 }
 
 // Load reads all sources and checks every value.
@@ -57,10 +59,9 @@ func Load(o Options) (*Config, error) {
 		}
 		c.put(key, value, "command line -D "+key)
 	}
-	if err := c.refuseRemoved(); err != nil {
+	if err := c.checkUnknown(o.IsServer); err != nil {
 		return nil, err
 	}
-	c.warnUnknown()
 	if err := c.check(); err != nil {
 		return c, err
 	}
@@ -101,21 +102,6 @@ func (c *Config) Environ() []string {
 		list = append(list, envPrefix+name+"="+s.raw)
 	}
 	return list
-}
-
-// refuseRemoved returns an error if any of the removed mini.s3g.source.* settings is still set.
-//
-// These settings used to make a gateway fetch objects that were not imported yet from the source of the import. Unknown
-// settings normally cause only a warning. That is not enough here, because the gateway would start and tell clients
-// that those objects do not exist.
-func (c *Config) refuseRemoved() error {
-	for name, s := range c.set {
-		if strings.HasPrefix(name, "mini.s3g.source.") {
-			return fmt.Errorf("%s: the setting %s was removed: gateways no longer read from the source of an import. "+
-				"Finish \"ozone s3 import\" before clients switch, and remove the setting", s.source, name)
-		}
-	}
-	return nil
 }
 
 // put stores a value under the canonical name of its key, without checking it.

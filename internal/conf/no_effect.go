@@ -40,7 +40,7 @@ func (c *Config) UnknownVariables(prefix string) (names []string) {
 // missingFeature says which feature that k depends on is off, or returns "".
 func (c *Config) missingFeature(k Key) string {
 	switch {
-	case k.Name == "ozone.admin.key.file" && c.IsPublishedOnLoopback():
+	case k.Name == "ozone.admin.key.file" && c.isPublishedOnLoopback():
 		return "" // compose/ozones3 names the file in advance, so that secure mode takes one step
 	// The description of a key says whether it is only for secure mode.
 	case strings.HasPrefix(k.Doc, "Secure mode:") && !c.Bool("ozone.security.enabled"):

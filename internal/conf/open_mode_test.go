@@ -1,22 +1,34 @@
 package conf
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
-func TestAcceptsOpenMode(t *testing.T) {
-	for setting, want := range map[string]bool{
-		"mini.published.ip=":            false,
-		"mini.published.ip=0.0.0.0":     false,
-		"mini.published.ip=192.168.1.2": false,
-		"mini.published.ip=127.0.0.1":   true,
-		"mini.published.ip=[::1]":       true,
-		"ozone.security.enabled=false":  true,
+func TestCheckOpenMode(t *testing.T) {
+	for _, test := range []struct {
+		defines, address string
+		isAllowed        bool
+	}{
+		{"", "0.0.0.0:1", false},
+		{"", ":1", false},
+		{"", "[::]:1", false},
+		{"", "192.168.1.2:1", false},
+		{"ozone.security.enable=true", ":1", false},
+		{"mini.published.ip=", ":1", false},
+		{"mini.published.ip=0.0.0.0", ":1", false},
+		{"mini.published.ip=192.168.1.2", ":1", false},
+		{"mini.published.ip=127.0.0.1", ":1", true},
+		{"mini.published.ip=[::1]", ":1", true},
+		{"ozone.security.enabled=false", ":1", true},
+		{"ozone.security.enabled=true", ":1", true},
+		{"", "", true},
+		{"", "[::1]:1", true},
+		{"", "localhost:1", true},
 	} {
-		c, err := Load(Options{Defines: []string{setting}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := c.AcceptsOpenMode(); got != want {
-			t.Errorf("with %s: got %t", setting, got)
+		err := load(t, strings.Fields(test.defines)...).CheckOpenMode("127.0.0.1:2", test.address)
+		if (err == nil) != test.isAllowed {
+			t.Errorf("%+v: got the error %v", test, err)
 		}
 	}
 }

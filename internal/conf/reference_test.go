@@ -29,7 +29,7 @@ Keys have the same names as in Apache Ozone. Keys that Ozone does not have begin
 
 The ways to start differ only in their defaults. ` + "`ozone server`" + ` and ` + "`ozone local run`" + ` listen on 127.0.0.1 and log less, but ` + "`ozone server`" + ` has secure mode, and S3 at port 9000 of all interfaces.
 
-` + "`ozone getconf`" + ` shows the values from sources 2 to 4, or else the defaults below. Servers read the configuration when they start, refuse invalid values, and warn about keys that are unknown or have no effect.
+` + "`ozone getconf`" + ` shows the values from sources 2 to 4, or else the defaults below. Servers read the configuration when they start, and refuse invalid values and unknown keys that begin with ` + "`mini.`" + `. They warn about other unknown keys, and about keys that have no effect. A name that another value refers to, as in ` + "`${NAME}`" + `, does not count as unknown.
 
 Sizes are written as ` + "`4096`, `512KB`, `4MB`" + `, times as ` + "`500ms`, `30s`, `7d`" + `, lists with commas.
 

@@ -15,18 +15,12 @@ const (
 // reference matches a ${name} that contains no other reference.
 var reference = regexp.MustCompile(`\$\{([^{}$\s]+)\}`)
 
-// references returns the names that a raw value refers to.
-func references(raw string) []string {
-	var names []string
-	for _, m := range reference.FindAllStringSubmatch(raw, -1) {
-		names = append(names, m[1])
-	}
-	return names
-}
-
 // expand replaces each ${name} like Hadoop: innermost first, and repeatedly, since values can contain
 // references. References to unknown names stay unchanged.
-func (c *Config) expand(text string) (string, error) {
+func (c *Config) expand(text string) (string, error) { return c.expandNoting(text, func(string) {}) }
+
+// expandNoting is expand, and calls note with each name that it replaces.
+func (c *Config) expandNoting(text string, note func(name string)) (string, error) {
 	from := 0 // the text before this offset has only references to unknown names
 	expansions := 0
 	for {
@@ -43,6 +37,7 @@ func (c *Config) expand(text string) (string, error) {
 			from = end
 			continue
 		}
+		note(name)
 		expansions++
 		if expansions > maxExpansions {
 			return "", fmt.Errorf("more than %d substitutions: do the values refer to each other?", maxExpansions)

@@ -62,14 +62,10 @@ func (b briefLog) Write(line []byte) (int, error) {
 	case entry.Message == "request":
 		_, err := fmt.Fprintln(b.terminal, entry.describeRequest())
 		return len(line), err
-	case entry.Level == zerolog.LevelInfoValue, isOpenModeWarning(entry.Message):
+	case entry.Level == zerolog.LevelInfoValue, strings.HasPrefix(entry.Message, "authentication is off"):
 		return len(line), nil
 	}
 	return newConsole(b.terminal).Write(line)
-}
-
-func isOpenModeWarning(message string) bool {
-	return strings.HasPrefix(strings.TrimPrefix(message, "OPEN MODE: "), "authentication is off")
 }
 
 // logEntry has the fields of a JSON line that briefLog needs. The gateway's logRequest writes them.

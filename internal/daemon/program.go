@@ -48,7 +48,7 @@ type Program struct {
 	Diskless bool
 	// MemoryShare returns this process's part of a budget that it shares with its parent; nil: the budget is its own.
 	MemoryShare func(memory.Budget) memory.Budget
-	// InheritsSettings says that the settings come from a parent process, which has already warned about them.
+	// InheritsSettings says that the settings come from a parent process, which has already checked them.
 	InheritsSettings bool
 	// Open starts the server and returns when it listens. The server may become ready later; see
 	// /readyz. ctx ends when the process gets a signal to stop. traces is nil without a
@@ -75,7 +75,8 @@ func (p Program) Run(ctx context.Context, args, environ []string, out, errout io
 	if code != keepRunning {
 		return code
 	}
-	c, err := conf.Load(conf.Options{File: opts.conf, Defines: opts.defines, Environ: environ})
+	c, err := conf.Load(conf.Options{File: opts.conf, Defines: opts.defines, Environ: environ,
+		IsServer: !opts.health && !p.InheritsSettings})
 	if err != nil {
 		fmt.Fprintf(errout, "%s: %v\n", p.Name, err)
 		return ExitFailure

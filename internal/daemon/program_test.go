@@ -83,23 +83,18 @@ func TestRunsUntilToldToStop(t *testing.T) {
 		t.Errorf("code %d", code)
 	}
 	<-f.closed
-	for _, want := range []string{"OPEN MODE", "no.such is ignored", `"message":"stopped"`, `"program":"om"`, `"time":"2`} {
+	for _, want := range []string{"no.such is ignored", `"message":"stopped"`, `"program":"om"`, `"time":"2`} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("%s is not in the log:\n%s", want, log.String())
 		}
 	}
 }
 
-// The warning about open mode is logged only in open mode.
-func TestSecureModeIsNotOpen(t *testing.T) {
+func TestUnknownKeyOfOurOwnPreventsTheStart(t *testing.T) {
 	var log buffer
-	ctx, stop := context.WithCancel(t.Context())
-	code := program(newFake(), func(*conf.Config) { stop() }).Run(ctx, []string{"-D", "ozone.security.enabled=true"}, nil, io.Discard, &log)
-	if code != ExitOK {
-		t.Errorf("got the exit code %d, want %d\n%s", code, ExitOK, log.String())
-	}
-	if strings.Contains(log.String(), "OPEN MODE") {
-		t.Errorf("the log: got %q, want no %q in it", log.String(), "OPEN MODE")
+	p := program(newFake(), func(*conf.Config) { t.Fatal("the server was opened") })
+	if code := p.Run(t.Context(), []string{"-D", "mini.no.such=1"}, nil, io.Discard, &log); code != ExitFailure {
+		t.Errorf("got the exit code %d, want %d\n%s", code, ExitFailure, log.String())
 	}
 }
 

@@ -60,9 +60,7 @@ func Serve(ctx context.Context, name string, config *conf.Config, log zerolog.Lo
 	}
 	log.Info().Msg("started")
 
-	// If only this machine reaches the store, the line that the gateway logs at its start is enough.
-	warnOfOpenMode := !config.Bool("ozone.security.enabled") && !config.IsPublishedOnLoopback()
-	failure := waitForStop(ctx, server, warnOfOpenMode, log)
+	failure := waitForStop(ctx, server)
 
 	log.Info().Msg("stopping")
 	cancel() // if the server has failed, ctx is still live, and the grace period would never begin
@@ -91,26 +89,17 @@ func runWithGracePeriod(ctx context.Context, limit time.Duration, f func() error
 	}
 }
 
-// waitForStop returns nil when ctx is done, or the error if the service fails first. With warnOfOpenMode, it logs at
-// the start and every hour that authentication is off.
-func waitForStop(ctx context.Context, svc Service, warnOfOpenMode bool, log zerolog.Logger) error {
+// waitForStop returns nil when ctx is done, or the error if the service fails first.
+func waitForStop(ctx context.Context, svc Service) error {
 	var failed <-chan error // stays nil, and so blocks forever, if the service cannot fail
 	if f, ok := svc.(Failer); ok {
 		failed = f.Failed()
 	}
-	hourly := time.Tick(time.Hour)
-	for {
-		if warnOfOpenMode {
-			log.Warn().Str("mode", "open").Msg("OPEN MODE: authentication is off; " +
-				"anyone who can connect to the ports can read and delete everything (ozone.security.enabled=false)")
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case err := <-failed:
-			return err
-		case <-hourly:
-		}
+	select {
+	case <-ctx.Done():
+		return nil
+	case err := <-failed:
+		return err
 	}
 }
 

@@ -4,7 +4,6 @@ package problems
 
 // The kinds of this file.
 const (
-	OpenMode              Kind = "open-mode"
 	CertificatesExpired   Kind = "certificates-expired"
 	CertificatesExpiring  Kind = "certificates-expiring"
 	HTTPSLost             Kind = "https-lost"
@@ -17,14 +16,6 @@ const (
 )
 
 var accessEntries = [...]Entry{{
-	Kind:     OpenMode,
-	Severity: Warning,
-	Title:    "Anyone can use this store",
-	Meaning: "It is in open mode, and other machines may be able to reach it. Any access key can read and " +
-		"delete everything.",
-	Advice: Say("Set ozone.security.enabled to true on all servers, and restart them. Or, if only people you " +
-		"trust can reach the ports, set it to false, which ends this warning."),
-}, {
 	Kind:     CertificatesExpired,
 	Severity: Error,
 	Title:    "TLS certificates have expired",

@@ -43,13 +43,6 @@ func differingRoots(f *Facts) *ompb.Problem {
 	return problems.RootCredentialsDiffer.Of(items...)
 }
 
-func openMode(f *Facts) *ompb.Problem {
-	if f.UnprotectedAddress == "" {
-		return nil
-	}
-	return problems.OpenMode.Of("metadata server at " + f.UnprotectedAddress)
-}
-
 func unpatchedBuild(f *Facts) *ompb.Problem {
 	if !f.Unpatched {
 		return nil

@@ -175,16 +175,17 @@ func TestAssess(t *testing.T) {
 		"no space for copies": {func(f *Facts) {
 			f.Datanodes[0].Disks[0].Remaining, f.Datanodes[1].Disks[0].Remaining = 1000<<20, 1000<<20
 		}, "metadata has too few copies", "dn1 (1): no disk has 1.0 GiB free beyond its reserve", false},
-		"recovered today":        {func(f *Facts) { f.Recovered = now.Add(-time.Hour) }, "metadata was restored or recovered", "", false},
-		"recovered before":       {func(f *Facts) { f.Recovered = now.Add(-48 * time.Hour) }, "", "", false},
-		"lost secrets":           {func(f *Facts) { f.Unreadable = []string{"alice"} }, "1 access key without a usable secret", "alice", false},
-		"open to other machines": {func(f *Facts) { f.UnprotectedAddress = "0.0.0.0:9862" }, "Anyone can use this store", "metadata server at 0.0.0.0:9862", false},
+		"recovered today":  {func(f *Facts) { f.Recovered = now.Add(-time.Hour) }, "metadata was restored or recovered", "", false},
+		"recovered before": {func(f *Facts) { f.Recovered = now.Add(-48 * time.Hour) }, "", "", false},
+		"lost secrets":     {func(f *Facts) { f.Unreadable = []string{"alice"} }, "1 access key without a usable secret", "alice", false},
 		"expiring certificate": {func(f *Facts) {
 			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "certificates-expiring", Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{"s3g1"}}}
 		}, "TLS certificates expire soon", "s3g1", false},
-		"open gateway and om": {func(f *Facts) {
-			f.UnprotectedAddress, f.Reported = "0.0.0.0:9862", []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "open-mode", Title: "Anyone can use this store", Items: []string{"s3g at 0.0.0.0:9878"}}}
-		}, "Anyone can use this store", "metadata server at 0.0.0.0:9862\ns3g at 0.0.0.0:9878", false},
+		"two gateways with one problem": {func(f *Facts) {
+			for _, gateway := range []string{"s3g1", "s3g2"} {
+				f.Reported = append(f.Reported, &ompb.Problem{Severity: ompb.Problem_WARNING, Kind: "certificates-expiring", Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{gateway}})
+			}
+		}, "TLS certificates expire soon", "s3g1\ns3g2", false},
 		"disk that hangs": {func(f *Facts) {
 			f.Datanodes[1].Disks[0].Reason = "no answer"
 		}, "1 disk not responding", "/d1 on dn2: no answer", false},

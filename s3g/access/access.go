@@ -22,10 +22,9 @@ import (
 type Security struct {
 	// Secure requires that requests are signed by a user, and enforces permissions. Otherwise
 	// the gateway is in open mode: any access key, or none, has full access.
-	Secure           bool   `conf:"ozone.security.enabled"`
-	OpenModeAccepted bool   // the status does not warn of open mode, see conf.Config.AcceptsOpenMode
-	RootAccessKey    string `conf:"mini.s3g.root.access.key"`
-	RootSecretKey    string `conf:"mini.s3g.root.secret.key"`
+	Secure        bool   `conf:"ozone.security.enabled"`
+	RootAccessKey string `conf:"mini.s3g.root.access.key"`
+	RootSecretKey string `conf:"mini.s3g.root.secret.key"`
 	// AdminKey encrypts the tokens of temporary credentials, and gives access to the admin pages.
 	// Without one, temporary credentials are valid only at the gateway that issued them, and only
 	// the health page is available in secure mode.

@@ -39,6 +39,28 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
+func TestOpenStoreStaysOnThisMachine(t *testing.T) {
+	for _, test := range []struct{ setting, flags, refusal string }{
+		{"", "", ""},
+		{"", "--host ::1 --s3g-port 1", ""},
+		{"", "--host 0.0.0.0", "ozone.security.enabled=false"},
+		{"ozone.s3g.http-address=:1", "", "ozone.security.enabled=false"},
+		{"mini.s3g.console.address=:1", "", "ozone.security.enabled=false"},
+		{"ozone.security.enabled=false", "--host 0.0.0.0", ""},
+		{"mini.s3g.cors.origin=x", "", "correct or remove"},
+	} {
+		s := &cli.Session{Err: io.Discard, Vars: []string{"OZONE-SITE.XML_" + test.setting}}
+		flags := newLocalRunCommand(s).Flags()
+		if err := flags.Parse(strings.Fields(test.flags)); err != nil {
+			t.Fatal(err)
+		}
+		_, err := loadConfig(s, flags)
+		if (err == nil) != (test.refusal == "") || !strings.Contains(fmt.Sprint(err), test.refusal) {
+			t.Errorf("%+v: got the error %v", test, err)
+		}
+	}
+}
+
 func TestShellHint(t *testing.T) {
 	const command = "ozone sh bucket path bucket1"
 	if got := shellHint("localhost:9862", command); got != "ozone sh bucket path bucket1" {

@@ -102,7 +102,7 @@ single-drive MinIO is converted once, and MinIO's files stay as they are. Other 
 
 // run starts the store and waits until ctx is done or a server fails.
 func run(ctx context.Context, s *cli.Session, o options, args []string) error {
-	c, err := s.Config()
+	c, err := s.ServerConfig()
 	if err != nil {
 		return err
 	}
