@@ -70,12 +70,21 @@ func (f Folder) Buckets() (names []string, _ error) {
 	return names, err
 }
 
-// Activity returns a value that changes whenever MinIO starts or writes, because it prepares each write in a temporary
-// folder, and when a file is put into one of the buckets. A copy of the volume may change the value too;
-// Inventory.Fingerprint tells the two apart.
-func (f Folder) Activity() (sum int64) {
+// ServerActivity returns a value that changes whenever MinIO starts or writes, because it prepares each write in a
+// temporary folder. A copy of the volume may change the value too; Inventory.Fingerprint tells the two apart. It is 0
+// if that folder is missing.
+func (f Folder) ServerActivity() int64 {
+	return f.sumOfTimes(SystemFolder+"/tmp", SystemFolder+"/tmp/.trash")
+}
+
+// Activity is like ServerActivity, but also changes when a file is put into one of the buckets.
+func (f Folder) Activity() int64 {
 	buckets, _ := f.Buckets() // what cannot be read changes the sum too
-	for _, name := range append(buckets, SystemFolder+"/tmp", SystemFolder+"/tmp/.trash") {
+	return f.ServerActivity() + f.sumOfTimes(buckets...)
+}
+
+func (f Folder) sumOfTimes(names ...string) (sum int64) {
+	for _, name := range names {
 		if info, err := os.Lstat(filepath.Join(string(f), name)); err == nil {
 			sum += info.ModTime().UnixNano()
 		}

@@ -290,9 +290,37 @@ func TestWritesOfMinIOAreNoticed(t *testing.T) {
 			}
 		}
 		return all, err
-	}}.Follow(t, advice.Quotes{"minio-has-written": ".mini-ozone/minio.json"}, func() {
+	}}.Follow(t, advice.Quotes{"minio-has-written": "restart this server"}, func() {
+		v.wantRefusal("delete " + v.dir + "/.mini-ozone/minio.json")
 		v.must(os.Remove(v.dir + "/.mini-ozone/minio.json"))
+		v.must(v.start())
 	})
+	v.must(v.do("admin", "GET", "files/after").Expect(404))
+}
+
+func TestOutdatedConversionIsNotServed(t *testing.T) {
+	v := newVolume(t, miniovolume.Newer)
+	comparisons := 0
+	v.onOutput = func(line string) { comparisons += strings.Count(line, "Comparing") }
+	v.must(v.start())
+	v.must(v.start())
+	v.stop()
+	v.touch()
+	v.must(v.start())
+	v.must(v.start())
+	if comparisons != 1 {
+		t.Errorf("got %d comparisons, want one, after the start of MinIO", comparisons)
+	}
+
+	v.stop()
+	v.writeAsMinIO("later")
+	dir, store := v.dir, filepath.Join(v.dir, convertedFolder)
+	for _, v.dir = range []string{dir, store, dir} { // a refusal changes nothing, so it is repeated
+		v.wantRefusal("rename " + store + " to .mini-ozone.old")
+	}
+	v.must(os.Rename(store, store+".old"))
+	v.must(v.start())
+	v.must(v.do("admin", "GET", "files/later").Expect(200))
 }
 
 // After "rm -rf DIR/*", which spares the hidden folders, the store is the only copy.
@@ -301,15 +329,11 @@ func TestAdviceAfterAPartialRemovalKeepsTheStore(t *testing.T) {
 	v := newVolume(t, miniovolume.Newer)
 	v.must(v.start())
 	v.must(os.RemoveAll(v.dir + "/files"))
-	advice.Status{Problems: func() (all []*ompb.Problem, _ error) {
-		status, err := v.store.Client().Status(t.Context())
-		for _, p := range status.Problems {
-			all = append(all, &ompb.Problem{Kind: p.Kind, Action: p.Action})
-		}
-		return all, err
-	}}.Follow(t, advice.Quotes{"minio-has-written": "keep .mini-ozone. Removing the rest with .minio.sys"}, func() {
-		v.must(os.RemoveAll(v.dir + "/.minio.sys"))
-	})
+	v.must(v.start())
+	if note, want := v.note(), "only complete copy: keep it"; !strings.Contains(note, want) {
+		t.Errorf("got %q, want %q in it", note, want)
+	}
+	v.must(os.RemoveAll(v.dir + "/.minio.sys"))
 	v.must(v.start())
 	v.wantAnswersOfMinIO()
 }
@@ -334,10 +358,9 @@ func TestPlainFilesInAMinIOVolumeAreKept(t *testing.T) {
 	}
 	v.must(os.WriteFile(v.dir+"/files/a/dump.sql", nil, 0o600))
 	v.must(v.start())
-	testenv.Eventually(t, "a warning about the later file", func() bool {
-		status, _ := v.store.Client().Status(t.Context())
-		return strings.Contains(fmt.Sprint(status.Problems), "minio-has-written")
-	})
+	if note, want := v.note(), "destroys the added files"; !strings.Contains(note, want) {
+		t.Errorf("got %q, want %q in it", note, want)
+	}
 }
 
 func TestConversionDiscardsAnAttemptThatFillsTheDisk(t *testing.T) {
@@ -497,22 +520,19 @@ func TestRecordOfAnEarlierBuildIsReplacedOnlyIfItMatches(t *testing.T) {
 	store := filepath.Join(v.dir, convertedFolder)
 	current, err := readConversion(store)
 	v.must(err)
-	startWithRecord := func(fingerprint uint64) {
+	writeRecord := func(fingerprint uint64) {
 		v.stop()
 		v.must(os.WriteFile(filepath.Join(store, recordFile), fmt.Appendf(nil, `{"Fingerprint":%d}`, fingerprint), 0o600))
-		v.must(v.start())
 	}
 
-	startWithRecord(current.FormerFingerprint + 1)
-	testenv.Eventually(t, "a warning", func() bool {
-		status, _ := v.store.Client().Status(t.Context())
-		return strings.Contains(fmt.Sprint(status.Problems), "minio-has-written")
-	})
+	writeRecord(current.FormerFingerprint + 1)
+	v.wantRefusal("have changed since their conversion")
 	if got, _ := readConversion(store); got.Fingerprint != 0 {
 		t.Error("a record that does not match was replaced")
 	}
 
-	startWithRecord(current.FormerFingerprint)
+	writeRecord(current.FormerFingerprint)
+	v.must(v.start())
 	v.note()
 	if got, _ := readConversion(store); got.Fingerprint != current.Fingerprint {
 		t.Errorf("the record has the fingerprint %d, want %d", got.Fingerprint, current.Fingerprint)
