@@ -15,7 +15,8 @@ const rootPasswordKey = "mini.s3g.root.secret.key"
 // checkPasswordNotReplaced returns an InvalidRequest error if this machine has a root password that the rest of the
 // cluster has replaced, for example while the machine was off. Its gateway would make the old password valid again.
 func (m *clusterMember) checkPasswordNotReplaced(ctx context.Context) error {
-	history, err := iam.NewDirectory(m.c.client, time.Now).LookUpRootPassword(ctx, m.c.opts.Conf.String(rootPasswordKey))
+	password := m.c.opts.Conf.String(rootPasswordKey)
+	history, err := iam.NewDirectory(m.c.client, time.Now).LookUpRootPassword(ctx, password)
 	if err != nil {
 		return err
 	}
