@@ -98,6 +98,9 @@ services:
     environment: &gateway
       <<: *published
       OZONE_SSE_KEYS: ${OZONE_SSE_KEYS:-demo:YSBwdWJsaWMga2V5LCBmb3IgZGVtbyB1c2Ugb25seS4=}
+      # The administrator of secure mode. Set both in .env, which git ignores.
+      OZONE_ROOT_ACCESS_KEY: ${MINI_OZONE_ROOT_USER:-}
+      OZONE_ROOT_SECRET_KEY: ${MINI_OZONE_ROOT_PASSWORD:-}
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9878:9878"]
     tmpfs: [/tmp, /data]
     healthcheck:

@@ -70,6 +70,9 @@ services:
     # Keep them: without them, encrypted objects are lost. See docs/guides/encryption.md.
     environment:
       OZONE_SSE_KEYS: ${OZONE_SSE_KEYS:-}
+      # The administrator of secure mode. Set both in .env, which git ignores.
+      OZONE_ROOT_ACCESS_KEY: ${MINI_OZONE_ROOT_USER:-}
+      OZONE_ROOT_SECRET_KEY: ${MINI_OZONE_ROOT_PASSWORD:-}
     ports: ["9878:9878", "19878:19878"]
     tmpfs: [/tmp, /data]
     volumes: ["keys:/keys:ro"]

@@ -41,11 +41,12 @@ func TestComposeFirstUse(t *testing.T) {
 	check(t, refused.Expect(http.StatusServiceUnavailable))
 	wantCount(t, string(refused.Body), "Datanodes are missing", 1)
 	c.awaitStatus("put OZONE_REPLICATION_FACTOR=3 into .env")
-	c.write(".env", "OZONE_REPLICATION_FACTOR=3")
+	c.write(".env", "OZONE_REPLICATION_FACTOR=3\n")
 
 	t.Log("secure mode keeps the data")
 	openSettings := c.read("docker-config")
 	c.shell(codeBelow(t, "compose/README.md", "Turn on secure mode"))
+	wantCount(t, c.read("docker-config"), "choose-a-password", 0) // git tracks this file
 	c.up()
 	s3.Endpoint = c.gateway("s3g").Endpoint
 	if code, _, err := s3.Get("/bucket1/key"); code != http.StatusForbidden {

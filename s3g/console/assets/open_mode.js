@@ -67,10 +67,10 @@ function howToSecure({ StartCommand: start, CommandPrefix: prefix }) {
   }
   const compose = prefix.match(/^docker[- ]compose/)?.[0];
   if (compose) {
-    const lines = settings.map(setting => `OZONE-SITE.XML_${setting}`);
     return ['Run this in the folder of the Compose file, with your ', h('code', {}, 'OZONE_REPLICATION_FACTOR'),
       ' and ', h('code', {}, '--scale'), ' if you use them:',
-      command('cat >> docker-config <<\'END\'', ...lines, 'END', `${compose} up -d`)];
+      command('cat >> .env <<\'END\'', 'MINI_OZONE_ROOT_USER=admin', `MINI_OZONE_ROOT_PASSWORD=${secret}`, 'END',
+        `echo OZONE-SITE.XML_${settings[0]} >> docker-config`, `${compose} up -d`)];
   }
   return ['Restart every server with these settings, and with the same key in ',
     h('code', {}, 'ozone.admin.key.file'), ':', command(...settings)];
