@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,11 +27,9 @@ func TestUndoWithAWSCLI(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, "aws")
 	dir, files, back := t.TempDir(), t.TempDir(), t.TempDir()
-	l := harness.StartServer(t, dir, "-D", "ozone.security.enabled=true",
-		"-D", "mini.s3g.root.access.key=admin", "-D", "mini.s3g.root.secret.key=admin-password")
+	l := harness.StartServer(t, dir, "-D", "ozone.security.enabled=true")
 	m := l.Admin(t)
-	m.Env = []string{"OZONE_ADMIN_KEY_FILE=" + filepath.Join(dir, "admin.key"),
-		"MC_HOST_store=" + strings.Replace(l.Endpoint, "://", "://admin:admin-password@", 1)}
+	m.Env = []string{"OZONE_ADMIN_KEY_FILE=" + filepath.Join(dir, "admin.key")}
 	m.Env = append(m.Env, "AWS_ACCESS_KEY_ID=carol",
 		"AWS_SECRET_ACCESS_KEY="+harness.SecretOf(t, m.Says("s3 getsecret -u carol")),
 		"AWS_DEFAULT_REGION=us-east-1", "AWS_CONFIG_FILE="+os.DevNull, "AWS_EC2_METADATA_DISABLED=true")
@@ -46,7 +45,10 @@ func TestUndoWithAWSCLI(t *testing.T) {
 
 	past := "s3://photos/.snapshot/" + before + "/holiday/"
 	m.Fails(aws+"ls "+past, "OzoneHistoryAccess")
-	m.Says("mc admin policy attach store OzoneHistoryAccess --user carol")
+	root := m
+	root.Env = append(slices.Clone(m.Env), "AWS_ACCESS_KEY_ID="+harness.RootUser, "AWS_SECRET_ACCESS_KEY="+harness.RootPassword)
+	root.Says("aws --endpoint-url " + l.Endpoint +
+		" iam attach-user-policy --user-name carol --policy-arn arn:aws:iam::aws:policy/OzoneHistoryAccess")
 	m.Says(aws+"ls "+past, "beach.jpg", "film.mp4")
 	m.Says(aws + "sync " + past + " s3://photos/copied")
 	m.Says("s3 getsecret -u mallory")

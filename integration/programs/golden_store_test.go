@@ -210,6 +210,9 @@ func (s *goldenStore) get(request string) goldenResponse {
 	if user, rest, ok := strings.Cut(request, " "); ok {
 		client, path = s.clientOf(user), rest
 	}
+	if strings.Contains(path, "/.snapshot/") {
+		path += "?x-ozone-history" // as the console does
+	}
 	resp := client.Do(s.Context(), "GET", path, nil)
 	if resp.Err != nil {
 		s.Fatalf("GET %v: got error %v, want none\n%s", request, resp.Err, resp.Body)
