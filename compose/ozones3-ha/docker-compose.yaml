@@ -12,7 +12,7 @@
 # To survive the loss of a machine, run the containers on several machines, with the same
 # settings.
 #
-# Any access key works, so only this machine can reach the ports. MINI_OZONE_IP=0.0.0.0 opens them to all.
+# Any access key works, so only this machine can reach the ports. ../README.md says how to let others in.
 
 x-server: &server
   image: mini-ozone:${MINI_OZONE_TAG:-latest}
