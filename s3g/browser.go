@@ -57,13 +57,15 @@ func (g *gateway) checkCrossSite(r *request.Request, resource *request.Resource)
 	if origin == "" { // the request is not cross-site
 		return nil
 	}
-	// A link or an image is harmless, because the browser does not let the page read the response.
-	harmlessRead := isGetOrHead && !exposedToPage(r.Header)
+	// A link or an image is harmless, because the browser does not let the page read the response. So is the form that
+	// downloads a zip file, to which the console cannot add its header.
+	onlyReads := isGetOrHead || r.Target == request.Target{Level: request.Bucket, Sub: "ozone-zip"}
+	harmlessRead := onlyReads && !exposedToPage(r.Header)
 	if harmlessRead || g.allowsPage(r, resource, origin) {
 		return nil
 	}
 	return s3err.AccessForbidden.Withf("This store is in open mode or has a well-known password, "+
-		"so pages of other websites cannot use it. "+
+		"so only its own pages and those on localhost can use it. "+
 		"To allow it for pages from %s, add a CORS rule to the bucket, or set mini.s3g.cors.origins.", origin)
 }
 

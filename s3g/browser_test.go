@@ -11,13 +11,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
-// TestPagesInOpenMode: a page of the internet that a person visits can neither change nor read the store on
+// TestPagesInOpenMode: a page of another machine that a person visits can neither change nor read the store on
 // this machine. Links, images, own pages and pages that CORS rules allow work.
 func TestPagesInOpenMode(t *testing.T) {
 	_, store := serve(t, func(c *s3g.Config) { c.Domains = []string{"s3.example.com"} })
 	ask(t, "PUT", store+"/bucket", "")
 	ask(t, "PUT", store+"/shared", "")
-	rules := "<CORSConfiguration><CORSRule><AllowedOrigin>https://evil.example</AllowedOrigin><AllowedMethod>POST</AllowedMethod></CORSRule></CORSConfiguration>"
+	rules := "<CORSConfiguration><CORSRule><AllowedOrigin>https://evil.example</AllowedOrigin><AllowedMethod>POST</AllowedMethod><AllowedHeader>*</AllowedHeader></CORSRule></CORSConfiguration>"
 	if status, _, body := ask(t, "PUT", store+"/shared?cors", rules); status != 200 {
 		t.Fatal(status, body)
 	}
@@ -30,6 +30,9 @@ func TestPagesInOpenMode(t *testing.T) {
 	deletes := "?delete&AWSAccessKeyId=x&Signature=x&Expires=9999999999&Content-MD5=" + url.QueryEscape(base64.StdEncoding.EncodeToString(sum[:]))
 	evil := []string{"Sec-Fetch-Site", "cross-site", "Origin", "https://evil.example"}
 	link := []string{"Sec-Fetch-Site", "cross-site", "Referer", "https://evil.example/"}
+	neighbour := []string{"Sec-Fetch-Site", "cross-site", "Origin", "http://192.168.1.9"}
+	proxied := []string{"Accept-Language", "en", "Origin", "http://nas.lan:8080"} // plain HTTP, with another Host
+	preflight := []string{"Access-Control-Request-Method", "POST"}
 	multipart := []string{"Content-Type", "multipart/form-data; boundary=x"}
 	for _, c := range []struct {
 		op, body string
@@ -38,6 +41,10 @@ func TestPagesInOpenMode(t *testing.T) {
 	}{
 		{"POST /bucket", form, 403, [][]string{evil, multipart}},
 		{"POST /bucket", form, 403, [][]string{{"Accept-Language", "en", "Origin", "null"}, multipart}}, // without TLS, on another machine
+		{"POST /bucket", form, 403, [][]string{neighbour, multipart}},
+		{"POST /bucket", form, 403, [][]string{proxied, multipart}},
+		{"POST /bucket" + deletes, deletion, 403, [][]string{neighbour}},
+		{"OPTIONS /shared", "", 403, [][]string{evil, preflight, {"Access-Control-Request-Headers", "a,x-ozone-console"}}},
 		{"POST /bucket" + deletes, deletion, 403, [][]string{evil}},
 		{"POST /", "Action=CreateUser&UserName=x&Version=2010-05-08", 403, [][]string{evil, {"Content-Type", "application/x-www-form-urlencoded"}}},
 		{"GET /?Action=CreateUser&UserName=x&Version=2010-05-08", "", 403, [][]string{{"Accept-Language", "en"}}},
@@ -47,6 +54,10 @@ func TestPagesInOpenMode(t *testing.T) {
 		{"GET /bucket/key", "", 403, [][]string{{"Host", "rebound.evil.example:9878", "Accept-Language", "en", "Referer", "http://other.evil.example/"}}},
 		{"GET /key", "", 403, [][]string{{"Host", "bucket.s3-website.evil.example", "Accept-Language", "en"}}},
 
+		{"GET /bucket/form", "", 404, nil}, // nothing has changed
+		{"OPTIONS /shared", "", 200, [][]string{evil, preflight, {"Access-Control-Request-Headers", "a"}}},
+		{"PUT /bucket/key", "new", 200, [][]string{proxied, {"X-Ozone-Console", "1"}}},
+		{"POST /bucket?ozone-zip", "key=key", 200, [][]string{proxied, {"Content-Type", "application/x-www-form-urlencoded"}}},
 		{"GET /bucket/key", "", 200, [][]string{link, {"Sec-Fetch-Dest", "document"}}},
 		{"GET /bucket/key", "", 200, [][]string{link, {"Sec-Fetch-Dest", "image"}}},
 		{"POST /shared", form, 204, [][]string{evil, multipart}},

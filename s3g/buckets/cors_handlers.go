@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -56,14 +57,16 @@ func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.
 		}
 	}
 
-	// The configuration can limit the default rules to local web pages.
-	if s.cfg.LocalPagesOnly {
-		fromInternetPage := browser.CrossSiteOrigin(r.Header, r.Host) != ""
-		if fromInternetPage {
-			return nil, false, nil
-		}
+	if s.withholdsDefaultRules(r) {
+		return nil, false, nil
 	}
 	return s.defaultCORS, s.defaultCORS != nil, nil
+}
+
+// withholdsDefaultRules reports whether the gateway has default rules, but only for other pages than that of r.
+func (s *Service) withholdsDefaultRules(r *request.Request) bool {
+	isLimited := s.defaultCORS != nil && s.cfg.LocalPagesOnly
+	return isLimited && browser.CrossSiteOrigin(r.Header, r.Host) != ""
 }
 
 // bucketCORS returns the CORS rules that are stored with the bucket of r, and whether there are any.
@@ -122,6 +125,9 @@ func (s *Service) Preflight(w http.ResponseWriter, r *request.Request, on *reque
 		return s3err.BadRequest.With("Invalid Access-Control-Request-Method: " + request.Text(q.Method))
 	}
 	forbidden := s3err.AccessForbidden.WithField("Method", q.Method).WithField("ResourceType", resourceType(r))
+	if slices.ContainsFunc(q.Headers, func(name string) bool { return strings.EqualFold(name, browser.ConsoleHeader) }) {
+		return forbidden.With("CORSResponse: Only the store's own console may send " + browser.ConsoleHeader + ".")
+	}
 	if r.Bucket == "" && s.defaultCORS == nil {
 		return forbidden.With("CORSResponse: CORS is not enabled for this resource.")
 	}
@@ -129,6 +135,9 @@ func (s *Service) Preflight(w http.ResponseWriter, r *request.Request, on *reque
 	switch {
 	case err != nil:
 		return err
+	case !ok && s.withholdsDefaultRules(r):
+		return forbidden.With("CORSResponse: This store has a well-known password, so only pages on localhost can use " +
+			"it. Choose another password, add a CORS rule to the bucket, or set mini.s3g.cors.origins.")
 	case !ok:
 		return forbidden.With("CORSResponse: CORS is not enabled for this bucket.")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/security/browser"
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -188,7 +189,7 @@ func (o *Outcome) HasFailureStatus() bool {
 }
 
 // IsOfConsole reports whether the request says that the web console has sent it. Any client can say so.
-func (o *Outcome) IsOfConsole() bool { return o.request.Header.Get("X-Ozone-Console") != "" }
+func (o *Outcome) IsOfConsole() bool { return o.request.Header.Get(browser.ConsoleHeader) != "" }
 
 // ClientHasGone reports whether the response has broken off because the client has disconnected or stopped reading.
 func (o *Outcome) ClientHasGone() bool {

@@ -23,32 +23,51 @@ func IsBrowserRequest(h http.Header) bool {
 	return h["Accept-Language"] != nil || h["Sec-Fetch-Site"] != nil
 }
 
-// CrossSiteOrigin detects a request that another website on the internet has made a browser send to host. It returns
-// the origin of that website, such as "https://example.com", or "null" if the browser hides the origin. For all other
-// requests it returns "".
+// ConsoleHeader marks the requests of the web console. Pages of other origins cannot send it, as long as no response
+// to a CORS preflight allows it.
+const ConsoleHeader = "X-Ozone-Console"
+
+// CrossSiteOrigin detects a request that a page has made a browser send to host, although the page is neither from this
+// server nor on loopback. It returns the origin of that page, such as "https://example.com", or "null" if the browser
+// hides the origin. For all other requests it returns "".
 func CrossSiteOrigin(header http.Header, host string) string {
 	if !IsBrowserRequest(header) {
 		return ""
 	}
 
-	// Sec-Fetch-Site says whether the request comes from another site. Over plain HTTP, however, browsers send that
-	// header only to localhost. Without the header, any request that comes from a page may be cross-site.
 	fetchSite := header.Get("Sec-Fetch-Site")
 	pageURL := cmp.Or(header.Get("Origin"), header.Get("Referer"))
-	mayBeCrossSite := fetchSite == "" && pageURL != ""
-	if fetchSite != "cross-site" && !mayBeCrossSite {
-		return "" // for example, the user has typed the address
+	switch fetchSite {
+	case "same-origin", "none": // "none": the user has typed the address
+		return ""
+	case "":
+		// Over plain HTTP, browsers send Sec-Fetch-Site only to localhost. The console's own header tells its requests
+		// apart even behind a proxy that changes the host or the port.
+		if pageURL == "" || header.Get(ConsoleHeader) != "" {
+			return ""
+		}
 	}
 
 	page, err := url.Parse(pageURL)
 	if err != nil || page.Host == "" {
+		if fetchSite == "same-site" && loopback(hostname(host)) { // then so is the page
+			return ""
+		}
 		return "null"
 	}
-	pageHost := hostname(page.Host)
-	if pageHost == hostname(host) || !public(pageHost) {
-		return "" // the page is on this server, or in the local network
+	isOwnPage := fetchSite == "" && strings.EqualFold(page.Host, host)
+	if isOwnPage || loopback(hostname(page.Host)) {
+		return ""
 	}
 	return page.Scheme + "://" + page.Host
+}
+
+// loopback reports whether a host name always means the browser's own machine.
+func loopback(name string) bool {
+	if a, err := netip.ParseAddr(name); err == nil {
+		return a.IsLoopback()
+	}
+	return Within(name, "localhost")
 }
 
 // RefuseHost returns the reason to refuse a request as a possible DNS rebinding attack, or "" if the request is fine.
@@ -64,7 +83,7 @@ func RefuseHost(header http.Header, host string, knownDomains []string) string {
 	if !IsBrowserRequest(header) || !public(name) {
 		return ""
 	}
-	if slices.ContainsFunc(knownDomains, func(domain string) bool { return within(name, domain) }) {
+	if slices.ContainsFunc(knownDomains, func(domain string) bool { return Within(name, domain) }) {
 		return ""
 	}
 
@@ -87,16 +106,12 @@ var private = []string{"localhost", "test", "local", "intranet", "internal", "pr
 
 // public reports whether a website on the internet can have that host name.
 func public(name string) bool {
-	if a, err := netip.ParseAddr(name); err == nil {
-		inLocalNetwork := a.IsPrivate() || a.IsLinkLocalUnicast()
-		return !a.IsLoopback() && !inLocalNetwork
-	}
 	return strings.Contains(name, ".") && !slices.ContainsFunc(private,
-		func(domain string) bool { return within(name, domain) })
+		func(domain string) bool { return Within(name, domain) })
 }
 
-// within reports whether name is domain or below it.
-func within(name, domain string) bool {
+// Within reports whether name is domain or below it.
+func Within(name, domain string) bool {
 	return name == domain || strings.HasSuffix(name, "."+domain)
 }
 

@@ -25,7 +25,17 @@ func TestPage(t *testing.T) {
 		{"localhost:9878", "Sec-Fetch-Site: cross-site", "null"},
 		{"localhost:9878", "Sec-Fetch-Site: cross-site\nOrigin: http://8.8.8.8", "http://8.8.8.8"},
 		{"localhost:9878", "Sec-Fetch-Site: cross-site\nOrigin: http://127.0.0.1:3000", ""},
-		{"localhost:9878", "Sec-Fetch-Site: cross-site\nOrigin: https://app.test", ""},
+		{"localhost:9878", "Sec-Fetch-Site: cross-site\nOrigin: http://[::1]:3000", ""},
+		{"10.0.0.7:9878", "Accept-Language: en\nOrigin: http://app.localhost:3000", ""},
+		{"localhost:9878", "Sec-Fetch-Site: cross-site\nOrigin: https://app.test", "https://app.test"},
+		{"localhost:9878", "Sec-Fetch-Site: cross-site\nOrigin: http://192.168.1.9", "http://192.168.1.9"},
+		{"localhost:9878", "Sec-Fetch-Site: cross-site\nOrigin: http://printer", "http://printer"},
+		{"localhost:9878", "Sec-Fetch-Site: cross-site\nOrigin: http://printer\nX-Ozone-Console: 1", "http://printer"},
+		{"s3.corp.example", "Sec-Fetch-Site: same-site\nOrigin: https://wiki.corp.example", "https://wiki.corp.example"},
+		{"s3.corp.example", "Sec-Fetch-Site: same-site\nOrigin: null", "null"},
+		{"localhost:9878", "Sec-Fetch-Site: same-site\nOrigin: null", ""},
+		{"10.0.0.7:9878", "Accept-Language: en\nOrigin: http://10.0.0.7:8080", "http://10.0.0.7:8080"},
+		{"s3g:9878", "Accept-Language: en\nOrigin: http://nas.lan\nX-Ozone-Console: 1", ""}, // a proxy has changed the host
 		{"localhost:9878", "Sec-Fetch-Site: same-site\nOrigin: http://localhost:3000", ""},
 		{"localhost:9878", "Sec-Fetch-Site: same-origin\nOrigin: https://name-9878.tunnel.example", ""}, // through a tunnel
 		{"localhost:9878", "Sec-Fetch-Site: none", ""},
