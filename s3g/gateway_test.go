@@ -266,7 +266,7 @@ func TestVirtualHost(t *testing.T) {
 
 func TestNamesBelowLocalhostAreBucketsOnlyWithASetting(t *testing.T) {
 	for domains, pathByHost := range map[string]map[string]string{
-		"": {"storage.localhost:9878": "/bucket1/docs/x", "bucket1.localhost:9878": "/bucket1/docs/x"},
+		"": {"storage.localhost:9878": "/bucket1/docs/x"},
 		"localhost s3g.localhost": {
 			"localhost:9878":             "/bucket1/docs/x",
 			"s3g.localhost:9878":         "/bucket1/docs/x",

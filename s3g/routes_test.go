@@ -160,7 +160,7 @@ func TestPathWithoutBucket(t *testing.T) {
 		{"GET", "/bucket?uploadId=1", 501, false},
 	} {
 		w := httptest.NewRecorder()
-		g.ServeHTTP(w, httptest.NewRequest(tc.method, "http://uploads.localhost"+tc.path, nil))
+		g.ServeHTTP(w, httptest.NewRequest(tc.method, "http://uploads.s3.example"+tc.path, nil))
 		if w.Code != tc.status {
 			t.Errorf("%s %s: status = %d, want %d", tc.method, tc.path, w.Code, tc.status)
 		}
@@ -168,6 +168,17 @@ func TestPathWithoutBucket(t *testing.T) {
 			if got := strings.Contains(w.Body.String(), advice); got != tc.advises {
 				t.Errorf("%s %s: names %s = %v, want %v: %s", tc.method, tc.path, advice, got, tc.advises, w.Body)
 			}
+		}
+	}
+}
+
+func TestLocalHostNameIsNotGuessedWhileStoreIsDown(t *testing.T) {
+	g := stub(t, down{})
+	for host, want := range map[string]int{"uploads.localhost": 503, "localhost": 200, "s3g.localhost": 200} {
+		w := httptest.NewRecorder()
+		g.ServeHTTP(w, httptest.NewRequest("GET", "http://"+host+"/", nil))
+		if w.Code != want {
+			t.Errorf("%s: status = %d, want %d", host, w.Code, want)
 		}
 	}
 }
