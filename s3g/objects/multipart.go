@@ -35,6 +35,9 @@ func (s *Service) CreateMultipartUpload(w http.ResponseWriter, r *request.Reques
 	if err := s.Access.AllowProperties(r, on, meta.Tags, &protection); err != nil {
 		return err
 	}
+	if err := s.checkUploadCondition(r, on); err != nil {
+		return err
+	}
 	o := client.UploadOptions{Meta: meta, Protection: protection, ExpectedOwner: r.ExpectedOwner(on),
 		Initiator: r.Initiator()}
 	if o.ChecksumAlgorithm, o.ChecksumType, err = uploadChecksum(r.Header); err != nil {

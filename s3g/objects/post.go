@@ -112,7 +112,7 @@ func formRequest(r *request.Request, f *form.Form) (*request.Request, error) {
 	hr.ContentLength = -1 // a form does not state the size of its file
 	put := *r
 	put.Request = hr
-	return &put, request.CheckHeaders(&put)
+	return &put, cmp.Or(request.CheckHeaders(&put), request.CheckWriteConditions(&put))
 }
 
 // formHeader returns the header that corresponds to a field, "" if there is none.
@@ -126,7 +126,7 @@ func formHeader(field string) string {
 		return textproto.CanonicalMIMEHeaderKey(field)
 	}
 	for _, prefix := range []string{"x-amz-meta-", "x-amz-checksum-", "x-amz-object-lock-",
-		"x-amz-server-side-encryption", "x-minio-fanout-"} {
+		"x-amz-server-side-encryption", "x-minio-fanout-", "if-"} {
 		if strings.HasPrefix(field, prefix) {
 			return textproto.CanonicalMIMEHeaderKey(field)
 		}

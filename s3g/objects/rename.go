@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	renameSourceHeader     = "X-Amz-Rename-Source"
-	renameSourceConditions = renameSourceHeader + "-" // prefix
-	maxClientToken         = 64
+	renameSourceHeader = "X-Amz-Rename-Source"
+	maxClientToken     = 64
 
 	renameKeepsTags = true // for AllowSource
 )
@@ -78,7 +77,7 @@ func renameOptions(r *request.Request, on *request.Resource) (o client.RenameOpt
 	if o.Condition, err = renameCondition(r, ""); err != nil {
 		return o, err
 	}
-	o.SourceCondition, err = renameCondition(r, renameSourceConditions)
+	o.SourceCondition, err = renameCondition(r, request.RenameSourceConditions)
 	return o, err
 }
 
@@ -132,7 +131,7 @@ func (s *Service) renameSource(r *request.Request, on *request.Resource) (client
 // If-Match and the like, which apply to the destination. With "X-Amz-Rename-Source-" it reads
 // X-Amz-Rename-Source-If-Match and the like, which apply to the source.
 func renameCondition(r *request.Request, headerPrefix string) (client.Condition, error) {
-	condition := request.ReadConditions(r.Header, headerPrefix, r.Start)
+	condition := request.Conditions(r.Header, headerPrefix)
 	sentButEmpty := func(etags []string) bool { return etags != nil && len(etags) == 0 }
 	if sentButEmpty(condition.IfMatch) || sentButEmpty(condition.IfNoneMatch) {
 		return condition, s3err.InvalidRequest.With("A condition must have an entity tag.")

@@ -13,10 +13,25 @@ import (
 )
 
 // ReadConditions returns the conditions of a GET or, with the prefix X-Amz-Copy-Source-, those on the
-// source of a copy. As RFC 9110 says, an invalid date is ignored. So is an If-Modified-Since in the future.
+// source of a copy. As on AWS, an If-Modified-Since in the future is ignored.
 func ReadConditions(h http.Header, prefix string, now time.Time) client.Condition {
+	c := Conditions(h, prefix)
+	if c.IfModifiedSince.After(now) {
+		c.IfModifiedSince = time.Time{}
+	}
+	return c
+}
+
+// conditionsOfHTTP returns the names of the headers that Conditions reads.
+func conditionsOfHTTP() []string {
+	return []string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since"}
+}
+
+// Conditions returns the conditions of HTTP whose headers have that prefix. As RFC 9110 says, an invalid date is
+// ignored. For a write, CheckWriteConditions has refused it.
+func Conditions(h http.Header, prefix string) client.Condition {
 	c := client.Condition{IfMatch: Etags(h[prefix+"If-Match"]), IfNoneMatch: Etags(h[prefix+"If-None-Match"])}
-	if t, ok := ConditionTime(h.Get(prefix + "If-Modified-Since")); ok && !t.After(now) {
+	if t, ok := ConditionTime(h.Get(prefix + "If-Modified-Since")); ok {
 		c.IfModifiedSince = t
 	}
 	if t, ok := ConditionTime(h.Get(prefix + "If-Unmodified-Since")); ok {
@@ -45,10 +60,10 @@ func FailedCondition(c client.Condition, o *client.Object) string {
 	return ""
 }
 
-// WriteCondition reads If-Match and If-None-Match of PUT, of CompleteMultipartUpload and of the
-// destination of a copy. On AWS, If-None-Match must be "*"; other stores accept entity tags.
+// WriteCondition reads the conditions of PUT, of the requests of a multipart upload, and of the destination of a copy.
+// AWS has no dates there, and its If-None-Match must be "*"; other stores accept entity tags.
 func WriteCondition(h http.Header) (client.Condition, error) {
-	c := client.Condition{IfMatch: Etags(h["If-Match"]), IfNoneMatch: Etags(h["If-None-Match"])}
+	c := Conditions(h, "")
 	// A list is nil without the header, and empty if the header has no entity tag.
 	switch {
 	case c.IfMatch != nil && c.IfNoneMatch != nil:
@@ -61,18 +76,16 @@ func WriteCondition(h http.Header) (client.Condition, error) {
 	return c, nil
 }
 
-// DeleteCondition parses the conditional headers of DeleteObject. They can demand an ETag, a size, and a modification
-// time (to the second). AWS supports the last two only in directory buckets; here they work in every bucket.
+// DeleteCondition parses the conditional headers of DeleteObject. Besides those of HTTP, they can demand a size and a
+// modification time (to the second). AWS supports these only in directory buckets; here they work in every bucket.
 func DeleteCondition(header http.Header) (condition client.Condition, err error) {
+	condition = Conditions(header, "")
 	ifMatch := header["If-Match"]
 	if len(ifMatch) == 1 && ifMatch[0] == `""` {
 		// Etags would discard an empty ETag. For a deletion it is meaningful, because it matches a delete marker.
 		condition.IfMatch = []string{""}
-	} else if ifMatch != nil {
-		condition.IfMatch = Etags(ifMatch)
-		if len(condition.IfMatch) != 1 {
-			return condition, s3err.InvalidRequest.With("If-Match must be one entity tag")
-		}
+	} else if ifMatch != nil && len(condition.IfMatch) != 1 {
+		return condition, s3err.InvalidRequest.With("If-Match must be one entity tag")
 	}
 
 	if value := header.Get("X-Amz-If-Match-Size"); value != "" {
@@ -99,15 +112,13 @@ func DeleteCondition(header http.Header) (condition client.Condition, err error)
 func conditionsOfOM(op string) []string {
 	switch op {
 	case "PutObject", "CopyObject", "CompleteMultipartUpload":
-		return []string{"If-Match", "If-None-Match"}
+		return conditionsOfHTTP()
 	case "DeleteObject":
-		return []string{"If-Match", "x-amz-if-match-size", "x-amz-if-match-last-modified-time"}
+		return append(conditionsOfHTTP(), "x-amz-if-match-size", "x-amz-if-match-last-modified-time")
 	case "RenameObject":
-		return []string{
-			"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since",
+		return append(conditionsOfHTTP(),
 			"X-Amz-Rename-Source-If-Match", "X-Amz-Rename-Source-If-None-Match",
-			"X-Amz-Rename-Source-If-Modified-Since", "X-Amz-Rename-Source-If-Unmodified-Since",
-		}
+			"X-Amz-Rename-Source-If-Modified-Since", "X-Amz-Rename-Source-If-Unmodified-Since")
 	}
 	return nil
 }
@@ -123,7 +134,7 @@ func onlyCondition(r *Request) string {
 }
 
 // ConditionTime parses the date of a condition. It accepts more than HTTP's formats, because clients end dates with UTC
-// or +0000, and a condition that is ignored lets a copy overwrite its target.
+// or +0000.
 func ConditionTime(v string) (time.Time, bool) {
 	if v == "" { // most requests have no condition, and each format that fails allocates an error
 		return time.Time{}, false
