@@ -39,10 +39,10 @@ func (g *gateway) refuseAmbiguousHost(r *request.Request) error {
 			_, err := g.store.GetBucket(r.Context(), client.S3Bucket(name), "")
 			locksOut := r.Op == "CreateBucket" && r.Bucket == name
 			if err == nil || locksOut {
-				return s3err.InvalidRequest.Withf("The host name %[1]s may mean the bucket %[2]s, or the store. If the "+
-					"client puts buckets into host names, turn on its path-style addressing, or set "+
-					"ozone.s3g.domain.name=%[3]s on the server. If it is the name of the store, set "+
-					"ozone.s3g.domain.name=%[1]s.", host, name, host[len(name)+1:])
+				return s3err.InvalidRequest.Withf("The host name may mean the bucket %s, or the store. "+
+					"If the client puts buckets into host names, turn on its path-style addressing, "+
+					"or set ozone.s3g.domain.name=%s on the server. "+
+					"If it is the name of the store, set ozone.s3g.domain.name=%s.", name, host[len(name)+1:], host)
 			}
 			if status := request.Translate(r, err).Status; status >= http.StatusInternalServerError {
 				return err // the bucket may exist

@@ -74,7 +74,7 @@ func auditDecision(o *request.Outcome) string {
 	}
 	// The permission check is not the last word: om still refuses what a lock forbids, for example.
 	_, hasDeniedKey := o.FirstDeniedKey()
-	isDeniedLater := hasDeniedKey || isForbidden && o.Code() == s3err.AccessDenied.Code
+	isDeniedLater := hasDeniedKey || (isForbidden && o.Code() == s3err.AccessDenied.Code)
 	if o.IsAllowed() && !isDeniedLater {
 		return auditAllowed
 	}
@@ -91,7 +91,8 @@ func writeAuditRecord(event *zerolog.Event, o *request.Outcome, decision string)
 		verdict.Reason = o.Message()
 		if key, found := o.FirstDeniedKey(); found {
 			refused := o.Bucket() + "/" + key.Key
-			names = slices.DeleteFunc(append(names, verdict.Resource), func(name string) bool { return name == refused })
+			names = append(names, verdict.Resource)
+			names = slices.DeleteFunc(names, func(name string) bool { return name == refused })
 			verdict.Resource = refused
 			verdict.Reason = key.Message
 			versionID = key.VersionID

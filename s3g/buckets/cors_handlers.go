@@ -125,7 +125,8 @@ func (s *Service) Preflight(w http.ResponseWriter, r *request.Request, on *reque
 		return s3err.BadRequest.With("Invalid Access-Control-Request-Method: " + request.Text(q.Method))
 	}
 	forbidden := s3err.AccessForbidden.WithField("Method", q.Method).WithField("ResourceType", resourceType(r))
-	if slices.ContainsFunc(q.Headers, func(name string) bool { return strings.EqualFold(name, browser.ConsoleHeader) }) {
+	isConsoleHeader := func(name string) bool { return strings.EqualFold(name, browser.ConsoleHeader) }
+	if slices.ContainsFunc(q.Headers, isConsoleHeader) {
 		return forbidden.With("CORSResponse: Only the store's own console may send " + browser.ConsoleHeader + ".")
 	}
 	if r.Bucket == "" && s.defaultCORS == nil {
@@ -136,8 +137,8 @@ func (s *Service) Preflight(w http.ResponseWriter, r *request.Request, on *reque
 	case err != nil:
 		return err
 	case !ok && s.withholdsDefaultRules(r):
-		return forbidden.With("CORSResponse: This store has a well-known password, so only pages on localhost can use " +
-			"it. Choose another password, add a CORS rule to the bucket, or set mini.s3g.cors.origins.")
+		return forbidden.With("CORSResponse: This store has a well-known password, so only pages on localhost can " +
+			"use it. Choose another password, add a CORS rule to the bucket, or set mini.s3g.cors.origins.")
 	case !ok:
 		return forbidden.With("CORSResponse: CORS is not enabled for this bucket.")
 	}
