@@ -20,6 +20,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
 // verifier verifies the tokens of identity providers. It fetches the keys of the providers with a
@@ -170,6 +171,11 @@ func (p *Provider) claimKeys(claims map[string]any) map[string][]string {
 	for name, value := range claims {
 		if name == strings.ToLower(name) {
 			keys[strings.ToLower(p.Name+":"+name)] = claimValues(value)
+		}
+	}
+	for _, name := range authz.VerifiableClaims() {
+		if isUnverified(claims, name) { // it counts for a Deny, but not for an Allow
+			keys[authz.UnverifiedClaims] = append(keys[authz.UnverifiedClaims], strings.ToLower(p.Name+":"+name))
 		}
 	}
 	return keys

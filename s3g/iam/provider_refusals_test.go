@@ -109,6 +109,46 @@ func TestLockedOutPersonHasNoRole(t *testing.T) {
 	p.must(p.signIn(jwt.MapClaims{"sub": "2"}), useSession)
 }
 
+func TestRoleTrustsNoUnverifiedClaim(t *testing.T) {
+	p := newIdentityProvider(t)
+	statement := func(effect, condition string) string {
+		return `{"Effect":"` + effect + `","Action":"sts:*","Principal":{"Federated":"$:oidc-provider/id.example"},` +
+			`"Condition":{` + condition + `}}`
+	}
+	const (
+		staff  = `"StringLike":{"id.example:email":"*@example.com"}`
+		anyone = `"StringEquals":{"id.example:aud":"app"}`
+		denied = "AccessDenied"
+	)
+	for _, row := range []struct{ statements, ifVerified, ifUnverified string }{
+		{statement("Allow", staff), "", denied},
+		{statement("Allow", `"StringEquals":{"id.example:phone_number":"123"}`), "", denied},
+		{statement("Allow", `"StringEquals":{"id.example:upn":"${id.example:email}"}`), "", denied},
+		{statement("Allow", `"ForAnyValue:StringLike":{"id.example:email":"*@example.com"}`), "", denied},
+		{statement("Allow", anyone), "", ""},
+		{statement("Allow", anyone) + "," + statement("Deny", staff), denied, denied},
+		{statement("Allow", anyone) + "," + statement("Deny", strings.Replace(staff, "Like", "NotLike", 1)), "", denied},
+	} {
+		p.must(rTrusts + `{"Version":"2012-10-17","Statement":[` + row.statements + `]}`)
+		// Some providers never say whether they have verified a claim.
+		for verified, want := range map[any]string{
+			true: row.ifVerified, nil: row.ifVerified, false: row.ifUnverified, "false": row.ifUnverified,
+		} {
+			claims := jwt.MapClaims{"email": "ann@example.com", "upn": "ann@example.com", "phone_number": "123"}
+			if strings.Contains(row.statements, "ForAnyValue") {
+				claims["email"] = []string{"ann@example.com", "ann@example.org"}
+			}
+			if verified != nil {
+				claims["email_verified"] = verified
+				claims["phone_number_verified"] = verified
+			}
+			p.expect(p.signIn(claims), want)
+			// The console and MinIO's clients choose among the roles that the person can assume.
+			p.expect(p.signIn(claims)+" RoleArn=", strings.Replace(want, denied, "ValidationError", 1))
+		}
+	}
+}
+
 func TestLockOutFindsTheRightPerson(t *testing.T) {
 	p := newIdentityProvider(t)
 	for i, claims := range []jwt.MapClaims{

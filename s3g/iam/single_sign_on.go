@@ -314,7 +314,7 @@ func jwtKeys(claims map[string]any) map[string][]string {
 	untrusted := addStringClaims(keys, claims)
 
 	// Contact details are untrusted too if the provider has not verified them.
-	for _, name := range []string{"email", "phone_number"} {
+	for _, name := range authz.VerifiableClaims() {
 		if isUnverified(claims, name) {
 			untrusted = append(untrusted, "jwt:"+name)
 		}

@@ -47,7 +47,20 @@ func (c *call) assumeWebRole(provider *Provider) (fields, error) {
 	}
 	session := &token{Provider: provider.ARN(), WebIdentity: c.Caller.WebIdentity}
 	trustQuestion := c.webQuestion(provider, c.roleARN()) // does the role trust this user of the provider?
-	return c.beginRoleSession(trustQuestion, maxRoleSession, session)
+	result, err := c.beginRoleSession(trustQuestion, maxRoleSession, session)
+	if advice := c.adviceOnUnverifiedClaims(); advice != "" && HasCode(err, "AccessDenied") {
+		return nil, accessDenied("%s.%s", strings.TrimSuffix(AsError(err).Message, "."), advice)
+	}
+	return result, err
+}
+
+// adviceOnUnverifiedClaims returns a sentence for the end of a refusal, or "" if the token has no unverified claim.
+func (c *call) adviceOnUnverifiedClaims() string {
+	keys := c.Caller.ConditionKeys[authz.UnverifiedClaims]
+	if len(keys) == 0 {
+		return ""
+	}
+	return " An Allow ignores what is unverified: verify " + strings.Join(keys, " and ") + " at the identity provider."
 }
 
 // webIdentity is the verified token of an identity provider that a request has.
@@ -66,7 +79,8 @@ func (c *call) chooseRole(provider *Provider) error {
 	}
 	assumable := c.webRoles(provider)
 	if len(assumable) != 1 {
-		return invalid("RoleArn is missing, and the user can assume %d roles, not one.", len(assumable))
+		return invalid("RoleArn is missing, and the user can assume %d roles, not one.%s", len(assumable),
+			c.adviceOnUnverifiedClaims())
 	}
 	c.Form.Set("RoleArn", assumable[0].ARN())
 	return nil

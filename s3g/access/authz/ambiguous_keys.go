@@ -13,11 +13,15 @@ import (
 //   - So is a claim in a variable that could reach into the folder of another person, as "ann/private" does.
 //   - Groups that come as a text with commas are one group on MinIO, although the provider may mean several.
 
-// These keys describe the claims of single sign-on. Policies cannot use them, because the names have capital letters.
+// These keys describe the claims of an identity token. Policies cannot use them, as the names have capital letters.
 const (
 	UnverifiedClaims = "jwt:Unverified"   // the keys of the claims that the provider marks as unverified
 	GroupsInText     = "jwt:GroupsInText" // the parts of a groups claim that is a text with commas
 )
+
+// VerifiableClaims returns the claims that an identity provider can mark as unverified, as email_verified does for
+// email.
+func VerifiableClaims() []string { return []string{"email", "phone_number"} }
 
 // ambiguousKey is a condition key of a statement that can have several readings.
 type ambiguousKey struct {
@@ -72,8 +76,12 @@ func (s *statement) addAmbiguousKey(key ambiguousKey) {
 // takes the key to be absent.
 type reading []string
 
-// isClaim reports whether the key's value can come from the token of an identity provider.
-func (k ambiguousKey) isClaim() bool { return IsClaimKey(k.name) || k.isGroups() }
+// isClaim reports whether the key's value can come from the token of an identity provider, and be uncertain. In the
+// trust policy of a role, such a key begins with the name of the provider, as in id.example.com:email.
+func (k ambiguousKey) isClaim() bool {
+	_, claim, _ := strings.CutLast(k.name, ":")
+	return IsClaimKey(k.name) || k.isGroups() || slices.Contains(VerifiableClaims(), claim)
+}
 
 // readings returns the alternative values that the condition key k could be taken to have in a question. It returns nil
 // if the value is certain. k refers either to a tag or to a claim of an identity provider.
@@ -111,18 +119,17 @@ func tagReadings(values []string) []reading {
 // asGiven is the claim as the token states it. The result is nil if there is no other reading. Besides the claims,
 // token offers two derived lists, under the special keys UnverifiedClaims and GroupsInText.
 func (k ambiguousKey) claimReadings(asGiven reading, token ConditionKeys) []reading {
+	// A claim that cannot be trusted is read both as given, and as if the token did not have it.
+	var asAbsent reading
+	if len(asGiven) > 0 && slices.Contains(token.Values(UnverifiedClaims), k.name) {
+		// An unverified email address, for example, may belong to another person.
+		return []reading{asGiven, asAbsent}
+	}
 	if len(asGiven) != 1 { // the cases below concern only a claim that is a single string
 		return nil
 	}
-
-	// A claim that cannot be trusted is read both as given, and as if the token did not have it.
-	var asAbsent reading
 	if k.isVariable && !namesOneFolder(asGiven[0]) {
 		// In home/${jwt:name}/*, the name "ann/private" would reach into ann's folder.
-		return []reading{asGiven, asAbsent}
-	}
-	if slices.Contains(token.Values(UnverifiedClaims), k.name) {
-		// An unverified email address, for example, may belong to another person.
 		return []reading{asGiven, asAbsent}
 	}
 
