@@ -342,3 +342,30 @@ func TestMetricsNeedAValidToken(t *testing.T) {
 		}
 	}
 }
+
+// A setup script or an import that runs again enables nothing that an administrator has disabled.
+func TestDisabledStaysDisabled(t *testing.T) {
+	t.Parallel()
+	s := newStore(t, "root")
+	for i, row := range []struct{ setStatus, off, on string }{
+		{"PUT set-user-status?accessKey=NAME&status=", "disabled", "enabled"},
+		{"PUT set-group-status?group=NAME&status=", "disabled", "enabled"},
+		{"POST update-service-account?accessKey=NAME-key sealed ", `{"newStatus":"off"}`, `{"newStatus":"on"}`},
+	} {
+		name := fmt.Sprint("user", i)
+		setStatus := strings.ReplaceAll(row.setStatus, "NAME", name)
+		s.importUsers(exportWith(name), "")
+		s.prepare(setStatus + row.off)
+
+		s.prepare(putUser(name),
+			"PUT add-user?accessKey="+name+` sealed {"secretKey":"root-password","status":"enabled"}`,
+			fmt.Sprintf(`PUT update-group-members {"group":%q,"members":[%[1]q],"groupStatus":"enabled"}`, name),
+			"PUT set-user-or-group-policy?isGroup=true&policyName=consoleAdmin&userOrGroup="+name)
+		s.expect("root", putKey(name, name+"-key", ""), "4")
+		s.importUsers(exportWith(name), "")
+		s.expect(name+"-key", "GET groups", "403")
+
+		s.prepare(setStatus + row.on)
+		s.expect(name+"-key", "GET groups", succeeds)
+	}
+}

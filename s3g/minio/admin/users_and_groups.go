@@ -42,7 +42,8 @@ func policiesOf(s *iam.State, i *iam.Identity) []string {
 	return names
 }
 
-// addUser creates a user whose access key is its name, or changes the secret of an existing one.
+// addUser creates a user whose access key is its name, or changes the secret of an existing one. Unlike on MinIO, a
+// disabled user stays disabled, because a setup script that runs again would make a stolen password work again.
 func addUser(c *call) (task, error) {
 	name, err := c.readName("accessKey", "UserName")
 	if err != nil {
@@ -64,14 +65,19 @@ func addUser(c *call) (task, error) {
 			return nil, s3err.NotImplemented.With("Attach policies with a request of their own.")
 		}
 		wanted := iam.Identity{Name: name, Disabled: in.Status == api.Disabled}
-		return nil, c.putUser(wanted, in.SecretKey)
+		disabled, err := c.putUser(wanted, in.SecretKey)
+		if err != nil || disabled == wanted.Disabled {
+			return nil, err
+		}
+		return user{Status: api.Disabled}, nil // for our mc; MinIO's clients ignore it
 	}, nil
 }
 
 // putUser creates a user without rights, or changes an existing one. An empty secret leaves the secret as it is.
-func (c *call) putUser(u iam.Identity, secret string) error {
+// It reports whether the user is disabled.
+func (c *call) putUser(u iam.Identity, secret string) (disabled bool, err error) {
 	dir := c.iam.Directory()
-	_, err := dir.CreateUser(c.ctx, u)
+	_, err = dir.CreateUser(c.ctx, u)
 	existed := false
 	if iam.HasCode(err, "EntityAlreadyExists") {
 		// If the existing user's name differs in case, the first error says best what is wrong.
@@ -79,18 +85,21 @@ func (c *call) putUser(u iam.Identity, secret string) error {
 		existed = !iam.HasCode(findErr, "NoSuchEntity")
 	}
 	if err != nil && !existed {
-		return err
+		return false, err
 	}
 
-	err = c.setSecretAndRights(u.Name, secret, func(stored *iam.Identity) { stored.Disabled = u.Disabled })
+	err = c.setSecretAndRights(u.Name, secret, func(stored *iam.Identity) {
+		stored.Disabled = stored.Disabled || u.Disabled
+		disabled = stored.Disabled
+	})
 	isRemoved := iam.HasCode(err, "NoSuchEntity") || errors.Is(err, ozerr.UserNotFound)
 	switch {
 	case isRemoved && existed:
-		return ozerr.New(ozerr.PremiseFailed, "the user has just been removed")
+		return false, ozerr.New(ozerr.PremiseFailed, "the user has just been removed")
 	case isRemoved: // the removal has found the new user, and so counts as the later request
-		return nil
+		return u.Disabled, nil
 	}
-	return err
+	return disabled, err
 }
 
 // setSecretAndRights changes an existing user in two steps. The secret comes first, so that the old secret never has

@@ -155,6 +155,7 @@ func TestNewPasswordAfterARevocationRevivesNoKey(t *testing.T) {
 	a.need(a.send(stolen, "GET /photos", ""))
 	a.operator().ozone("admin revoke app -y"+sinceNow(), "", 0)
 	a.need(a.mc(a.root, "admin user add store app another-password"))
+	a.need(a.mc(a.root, "admin user enable store app"))
 	if _, works := a.send(stolen, "GET /photos", ""); works {
 		t.Error("the stolen key works again")
 	}

@@ -218,7 +218,7 @@ func (t *trace) isStolenUser(documentName string, candidate entity) bool {
 // deactivateExposedKeys deactivates those access keys of owner whose secrets the thief knows, and adds a step to the
 // plan for each key. It reports whether it has changed owner.
 //
-// The stolen user loses all keys. Disabling that user is not enough, because a new password enables the user again.
+// The stolen user loses all keys. Disabling that user is not enough, because it will be enabled with a new password.
 func (p *Plan) deactivateExposedKeys(owner *entity, isStolenUser bool) (changed bool) {
 	for i, key := range owner.AccessKeys {
 		isExposed := key.ID == p.trace.stolenName || p.trace.exposedKeys[key.ID] != nil

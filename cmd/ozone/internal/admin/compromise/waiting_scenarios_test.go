@@ -73,7 +73,7 @@ func TestNeedsOfAWaitingRequestAreWorkedOutAgain(t *testing.T) {
 	}
 }
 
-// A new password enables a user. A password that another request sets in between must not get that benefit.
+// A new password enables no user, so a password that another request sets in between does not work either.
 func TestPasswordSetInBetweenIsNotEnabled(t *testing.T) {
 	t.Setenv(passwordkey.CheapInTests, "true")
 	s := newStage(t)

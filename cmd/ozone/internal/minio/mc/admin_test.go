@@ -69,6 +69,7 @@ func TestAdmin(t *testing.T) {
 	as("app", "password2")
 	c.must("ls app/apps")
 	c.must("admin user disable my app")
+	c.contains("admin user add my app password2", `stays disabled until you run "mc admin user enable"`)
 	c.fails("ls app/apps", "InvalidAccessKeyId")
 	c.must("admin user enable my app")
 	c.must("ls app/apps")

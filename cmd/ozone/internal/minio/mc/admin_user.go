@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
 func (s *session) newUserCommand() *cobra.Command {
@@ -24,8 +26,17 @@ func (s *session) newUserCommand() *cobra.Command {
 				}
 				args = append(args, keys...)
 			}
-			user := map[string]string{"secretKey": args[1], "status": "enabled"}
-			err := a.sendEncrypted(ctx, http.MethodPut, "add-user", url.Values{"accessKey": {args[0]}}, user, nil)
+			user, _ := json.Marshal(map[string]string{"secretKey": args[1], "status": "enabled"}) // cannot fail
+			body, err := api.Encrypt(a.SecretKey, user)
+			if err != nil {
+				return err
+			}
+			response, err := a.send(ctx, http.MethodPut, "add-user", url.Values{"accessKey": {args[0]}}, body)
+			var stored adminUser // the response is empty unless the user stays disabled
+			if json.Unmarshal(response, &stored) == nil && stored.Status == api.Disabled {
+				return s.printIfOK(err, "Set the secret key of `%s`, who stays disabled until you run "+
+					"\"mc admin user enable\".\n", args[0])
+			}
 			return s.printIfOK(err, "Added user `%s` successfully.\n", args[0])
 		})
 	remove := s.newDeleteCommand("remove ALIAS ACCESSKEY", "Delete a user", "remove-user", "accessKey",
