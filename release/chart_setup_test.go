@@ -40,14 +40,47 @@ func TestSetupJob(t *testing.T) {
 	secrets["app/password"] = "second-secret"
 	expect("mc admin policy attach root diagnostics --user app", "")
 	image.runSetup(t, strings.Replace(setupValues, "s3:*", "s3:ListBucket", 1), store.Endpoint(), secrets)
-	image.runSetup(t, `buckets=[{"name":"other"}]`, store.Endpoint(), secrets)
-	expect("mc ls root/other && mc cat app/photos/a", "kept")
+	expect("mc cat app/photos/a", "kept")
 	expect("echo new | mc pipe app/photos/b || echo refused", "refused")
-	expect("mc admin user info root app", "diagnostics")
+	expect("mc admin user info root app", "PolicyName: photos,readonly\n")
 
+	t.Log("a policy that is no longer listed is detached")
+	image.runSetup(t, strings.Replace(setupValues, `"photos","readonly"`, `"readonly"`, 1), store.Endpoint(), secrets)
+	expect("echo new | mc pipe app/photos/b || echo refused", "refused")
+	expect("mc cat app/photos/a", "kept")
+	withoutPolicies := strings.Replace(setupValues, `,"policies":["photos","readonly"]`, "", 1)
+	image.runSetup(t, withoutPolicies, store.Endpoint(), secrets)
+	expect("mc cat app/photos/a || echo refused", "refused")
+
+	t.Log("a user that is no longer listed is disabled, and nobody else")
+	expect("mc admin user add root ann ann-password && mc admin policy attach root photos --user ann", "")
+	image.runSetup(t, `buckets=[{"name":"other"}]`, store.Endpoint(), secrets)
+	expect("mc ls root/other && mc cat root/photos/a", "kept")
+	expect("mc admin user info root app", "Status: disabled")
+	expect("mc admin user info root ann", "Status: enabled\nPolicyName: photos\n")
+	expect("mc admin user enable root app", "") // it is no longer the job's
+	image.runSetup(t, `buckets=[{"name":"other"}]`, store.Endpoint(), secrets)
+	expect("mc admin user info root app", "Status: enabled")
+
+	t.Log("a disabled user gets its new secret key, and stays disabled")
 	expect("mc admin user disable root app", "")
+	secrets["app/password"] = "third-secret"
 	image.runSetup(t, setupValues, store.Endpoint(), secrets)
-	expect("mc admin user info root app", "disabled")
+	expect("mc admin user info root app", "Status: disabled")
+	expect("mc admin user enable root app && mc cat app/photos/a", "kept")
+}
+
+// The last user must be disabled too, although the values then give the job nothing else to do.
+func TestSetupJobOutlivesItsValues(t *testing.T) {
+	testenv.Long(t)
+	afterAJob := namespace{}.with("ConfigMap", "store-setup", `"data":{}`)
+	for want, cluster := range map[bool]namespace{false: {}, true: afterAJob} {
+		text, err := cluster.apply(t, `fullnameOverride="store" keys.secret="store-keys"`)
+		check(t, err)
+		if got := strings.Contains(text, "setup.sh"); got != want {
+			t.Errorf("after an earlier job (%v), the chart has a job: got %v", want, got)
+		}
+	}
 }
 
 // runSetup does what Kubernetes does with the job. secrets has the values by SECRET/KEY.

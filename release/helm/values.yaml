@@ -13,15 +13,16 @@ restore:
   enabled: false
   options: [] # of "ozone backup restore", such as [--at, "2026-12-24 18:00"]; times are in UTC
 
-# Buckets that a job creates at each installation and upgrade, such as {name: photos, versioning: true}. What you remove
-# from buckets, policies or users stays in the store.
+# Buckets that a job creates at each installation and upgrade, such as {name: photos, versioning: true}. A bucket that
+# you remove from this list stays in the store.
 buckets: []
 
 # Policy documents by name, as for "mc admin policy create". Each replaces the policy with its name.
 policies: {}
 
 # Users, such as {name: app, secretKeyRef: {name: app-s3, key: secret-key}, policies: [readwrite]}. The name is
-# the access key, and the secret key comes from an existing secret.
+# the access key, and the secret key comes from an existing secret. A user gets exactly the listed policies, and is
+# disabled when you remove it from this list.
 users: []
 
 # Names by which clients reach S3, such as s3.example.com. With "*.s3.example.com" too, the name of a bucket

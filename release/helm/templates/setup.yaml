@@ -1,5 +1,7 @@
-{{- if and (or .Values.buckets .Values.users .Values.policies) (not .Values.om.repair) }}
 {{- $name := printf "%s-setup" (include "ozone.fullname" .) }}
+{{- /* An earlier job may have users to disable, although the values list nothing any more. */}}
+{{- $earlier := lookup "v1" "ConfigMap" .Release.Namespace $name }}
+{{- if and (or .Values.buckets .Values.users .Values.policies $earlier) (not .Values.om.repair) }}
 {{- $endpoint := include "ozone.endpoint" . }}
 {{- $secrets := dict }}
 {{- range $i, $user := .Values.users }}
@@ -27,19 +29,34 @@ data:
     # A certificate is for the public names, not for the service. Requests are signed, and secret keys are encrypted.
     client() { mc --insecure "$@"; }
 
-    # Adding a user would enable it again, although an administrator has disabled it.
-    add_user() {
+    # This group has no rights. It records the users of the job, so that the job never disables anybody else.
+    group={{ $name }}
+    listed=" {{ range .Values.users }}{{ .name }} {{ end }}"
+
+    # set_user NAME SECRET POLICIES
+    set_user() {
       users=$(client admin user list store)
-      if [[ $users == *"disabled  $1 "* ]]; then
-        echo "The user $1 is disabled, and keeps its secret key."
-      else
-        printf '%s\n' "$2" | client admin user add store "$1"
-      fi
+      printf '%s\n' "$2" | client admin user add store "$1"
+      # During an upgrade, a gateway of the previous release may have answered, which enables the user.
+      if [[ $users == *"disabled  $1 "* ]]; then client admin user disable store "$1"; fi
+      client admin group add store "$group" "$1"
+      client admin policy set store "$3" "user=$1"
     }
 
     # The store may be away for long, as during a recovery of the metadata.
     until MC_HOST_store=$endpoint client ready store; do sleep 5; done
     printf '%s\n' "$ROOT_ACCESS_KEY" "$ROOT_SECRET_KEY" | client alias set store "$endpoint"
+    groups=$(client admin group list store)
+    if [[ $'\n'$groups$'\n' == *$'\n'$group$'\n'* ]]; then
+      info=$(client admin group info store "$group")
+      members=${info##*Members:}
+      for user in ${members//,/ }; do
+        if [[ $listed != *" $user "* ]]; then
+          client admin user disable store "$user"
+          client admin group remove store "$group" "$user"
+        fi
+      done
+    fi
     {{- range .Values.buckets }}
     client mb --ignore-existing store/{{ .name }}
     {{- if .versioning }}
@@ -50,10 +67,7 @@ data:
     client admin policy create store {{ $policy }} "$policies/{{ $policy }}.json"
     {{- end }}
     {{- range $i, $user := .Values.users }}
-    add_user {{ .name }} "${SECRET_KEY_{{ $i }}:?is empty}"
-    {{- with .policies }}
-    client admin policy attach store {{ join " " . }} --user {{ $user.name }}
-    {{- end }}
+    set_user {{ .name }} "${SECRET_KEY_{{ $i }}:?is empty}" "{{ join "," .policies }}"
     {{- end }}
 ---
 {{- $pod := include "ozone.pod" $context }}
