@@ -23,7 +23,11 @@ func (f *oneFolder) startOM() error {
 			return err
 		}
 	}
-	if f.om, err = om.Open(cfg, c.log("om")); err != nil {
+	open := om.Open
+	if c.opts.Ephemeral {
+		open = om.OpenEphemeral
+	}
+	if f.om, err = open(cfg, c.log("om")); err != nil {
 		return err
 	}
 
