@@ -20,6 +20,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
 // folder is a folder of this machine, or the objects of a bucket below a prefix.
@@ -292,8 +293,9 @@ func (s *session) split(p string) (folder, string, error) {
 // checkIsNoMissingAlias fails unless first, the first part of the local path p, is an existing folder. Otherwise a job
 // that has lost its alias, as under cron or sudo, would succeed on the local disk.
 func checkIsNoMissingAlias(first, p string) error {
-	if info, err := os.Stat(first + "/"); err == nil && info.IsDir() { // the root for an absolute path
-		return nil
+	// With the slash, a file does not count, and an absolute path begins with the root.
+	if exists, err := presence.Exists(first + "/"); exists || err != nil {
+		return err
 	}
 	return fmt.Errorf(`there is no alias %q, and no such folder; add the alias with `+
 		`"mc alias set %[1]s URL ACCESSKEY SECRETKEY", or write ./%s for a new folder on this machine`, first, p)
