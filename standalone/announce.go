@@ -5,7 +5,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
-	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 // announce writes a file that describes this store, so that "ozone" commands on this machine can use the store without
@@ -33,11 +32,9 @@ func (c *Cluster) describeForCommands(adminKey []byte, s3URL string) discovery.S
 		S3:               s3URL,
 		AdminKey:         c.AdminKeyFile(),
 		Data:             c.DataDir(),
+		EncryptionKeys:   c.sseKeyIn(c.DataDir()),
 		AdminKeyChecksum: discovery.KeyChecksum(adminKey), // lets a command detect a damaged key file
 		Cluster:          c.om.group,                      // the addresses of all oms; nil on a single server
-	}
-	if !c.sseKeyConfigured() { // keys that come from the settings have no file in the data folder
-		store.EncryptionKeys = filepath.Join(c.DataDir(), disks.SSEKey)
 	}
 
 	// Commands should trust the same certificate authorities as the server.

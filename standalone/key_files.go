@@ -18,10 +18,10 @@ func (c *Cluster) sseKeyConfigured() bool {
 	return c.opts.Conf.String("ozone.s3g.sse.keys") != "" || c.opts.Conf.String("ozone.s3g.sse.key.file") != ""
 }
 
-// sseKeyIn returns the file of the cluster keys for SSE-S3 in a folder, or "" if the keys are configured. Production
-// clusters should not store keys next to the data.
+// sseKeyIn returns the file of the cluster keys for SSE-S3 in a folder, or "" if the keys are configured, or if the
+// store has none.
 func (c *Cluster) sseKeyIn(dir string) string {
-	if c.sseKeyConfigured() {
+	if c.sseKeyConfigured() || c.opts.hasNoSSEKey {
 		return ""
 	}
 	return filepath.Join(dir, disks.SSEKey)
@@ -40,11 +40,14 @@ func fromAnyFolder[T any](folders []string, read func(dir string) (T, error)) (n
 	return none, first
 }
 
-// checkSSEKey returns an error if the store once had cluster keys for SSE-S3 but has none now. hasFile reports whether
-// a file exists in the store.
-func (c *Cluster) checkSSEKey(hasFile func(name string) bool) error {
-	hasKeys := c.sseKeyConfigured() || hasFile(disks.SSEKey)
-	if hasKeys || !hasFile(disks.SSEKeyNeeded) { // this marker file records that the store has had keys
+// findSSEKey sets hasNoSSEKey in the options. It returns an error if the store once had cluster keys for SSE-S3 but has
+// none now. hasFile reports whether a file exists in the store.
+func (c *Cluster) findSSEKey(hasFile func(name string) bool) error {
+	if c.sseKeyConfigured() || hasFile(disks.SSEKey) {
+		return nil
+	}
+	if !hasFile(disks.SSEKeyNeeded) { // this marker file records that the store has had keys
+		c.opts.hasNoSSEKey = c.opts.NoNewSSEKey || c.opts.Machine != nil // a machine cannot make a key for the others
 		return nil
 	}
 	var markerFiles []string
@@ -52,9 +55,9 @@ func (c *Cluster) checkSSEKey(hasFile func(name string) bool) error {
 		markerFiles = append(markerFiles, filepath.Join(dir, disks.SSEKeyNeeded))
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s is missing, and encrypted objects cannot be read without it. "+
-		"Put it back, or give the key as before (ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
-		"If it is lost for good or nothing is encrypted, delete %s to get a new key, "+
-		"with which the objects that are encrypted now stay unreadable",
+		"Put it back, or give the key as before (OZONE_SSE_KEYS, ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
+		"If it is lost for good or nothing is encrypted, delete %s to start without it. "+
+		"The objects that are encrypted now then stay unreadable",
 		filepath.Join(c.Folders()[0], disks.SSEKey), strings.Join(markerFiles, " "))
 }
 
@@ -82,23 +85,31 @@ func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
 	return nil
 }
 
-// completeKeys adds the key files that a store on several disks needs and does not have yet.
-func (c *Cluster) completeKeys(keys map[string][]byte) error {
+// completeSSEKey adds the files for server-side encryption that the disks of a store need and do not have yet.
+func (c *Cluster) completeSSEKey(keys map[string][]byte) error {
 	has := func(name string) bool {
 		_, ok := keys[name]
 		return ok
 	}
-	if err := c.checkSSEKey(has); err != nil {
+	if err := c.findSSEKey(has); err != nil || c.opts.hasNoSSEKey {
 		return err
 	}
-	// Add an empty marker file. If the SSE key is ever lost, the marker makes the check above fail, so that the key is
-	// not silently replaced by a new one.
+	// Add an empty marker file. If the SSE key is ever lost, the marker makes the check above fail, so that the store
+	// does not silently go on without the key.
 	keys[disks.SSEKeyNeeded] = nil
 	if !has(disks.SSEKey) && !c.sseKeyConfigured() {
 		keys[disks.SSEKey] = sse.NewKeyFile()
 	}
+	return nil
+}
+
+// completeKeys adds the key files that a store on several disks needs and does not have yet.
+func (c *Cluster) completeKeys(keys map[string][]byte) error {
+	if err := c.completeSSEKey(keys); err != nil {
+		return err
+	}
 	for _, name := range []string{disks.AdminKey, disks.SecretKey} {
-		if !has(name) && c.Secure() {
+		if _, exists := keys[name]; !exists && c.Secure() {
 			keys[name] = keyfile.New()
 		}
 	}

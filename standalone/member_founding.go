@@ -28,7 +28,7 @@ func (m *clusterMember) bootstrapCluster(ctx context.Context, onDisks disks.Find
 	}
 
 	opts := m.c.opts
-	seed := newCluster(Options{Host: opts.Host, Conf: m.userSettings, Log: opts.Log})
+	seed := newCluster(Options{Host: opts.Host, Conf: m.userSettings, Log: opts.Log, NoNewSSEKey: opts.NoNewSSEKey})
 	if err := seed.opts.Conf.Set(omAddressKey, m.c.anyPortAddress(), conf.SourceDefault); err != nil {
 		return nil, err
 	}

@@ -55,6 +55,8 @@ func (m *clusterMember) publishGreeting(onDisks disks.Findings, keyFiles map[str
 		HTTPS:       m.userSettings.String("mini.s3g.tls.cert.file") != "",
 		Credentials: m.hashRootCredentials(),
 		MasterKeys:  m.masterKeyFingerprints(onDisks.SSEKey),
+
+		HasNoMasterKeys: m.c.opts.hasNoSSEKey,
 	}
 	if len(onDisks.WithData) > 0 {
 		greeting.Data = onDisks.WithData[0] // one used folder is enough to show that the machine is not empty
@@ -100,14 +102,18 @@ func (m *clusterMember) completeKeys(keysOnDisks, keysFromPeer map[string][]byte
 		disks.SecretKey: m.c.secretKeyConfigured(),
 	}
 	for _, name := range []string{disks.SecretKey, disks.SSEKey} {
-		if comesFromSettings[name] || keysOnDisks[name] != nil {
-			continue
+		if !comesFromSettings[name] && keysOnDisks[name] == nil && keysFromPeer[name] != nil {
+			keysOnDisks[name] = keysFromPeer[name]
 		}
-		keysOnDisks[name] = keysFromPeer[name]
-		if keysOnDisks[name] == nil {
-			return ozerr.New(ozerr.InvalidRequest, "the disks have no usable %s, and no running machine has that "+
-				"file. Start the other machines. If their settings have the key, give this machine the same", name)
-		}
+	}
+	if !comesFromSettings[disks.SecretKey] && keysOnDisks[disks.SecretKey] == nil {
+		return ozerr.New(ozerr.InvalidRequest, "the disks have no usable %s, and no running machine has that "+
+			"file. Start the other machines. If their settings have the key, give this machine the same",
+			disks.SecretKey)
+	}
+	if err := m.c.completeSSEKey(keysOnDisks); err != nil {
+		return ozerr.Wrap(ozerr.InvalidRequest, err, "no running machine has a copy of %s, so start the others first",
+			disks.SSEKey)
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func (f *oneFolder) checkSafeToStart() error {
 		securemode.FromConf(f.c.opts.Conf).Check(filepath.Join(f.c.DataDir(), "om")),
 		f.checkHasMetadata(),
 		f.checkRestoredMetadata(),
-		f.c.checkSSEKey(f.hasFile),
+		f.c.findSSEKey(f.hasFile),
 	)
 }
 
@@ -279,7 +279,7 @@ func (f *oneFolder) hasFile(name string) bool { return f.files[name] }
 
 // markSSEKeyNeeded records that a store with one folder has cluster keys for SSE-S3.
 func (f *oneFolder) markSSEKeyNeeded() {
-	if !f.hasFile(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again
+	if !f.c.opts.hasNoSSEKey && !f.hasFile(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again
 		_, _ = atomicfile.CreateFile(filepath.Join(f.c.DataDir(), disks.SSEKeyNeeded), nil)
 	}
 }

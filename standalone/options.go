@@ -48,6 +48,9 @@ type Options struct {
 	OwnsProcess bool
 	// NoBackupReadAhead is for a restored store from which only some objects are read; see backup.Config.NoReadAhead.
 	NoBackupReadAhead bool
+	// NoNewSSEKey keeps a store without a key for server-side encryption from making one beside its data, where the key
+	// would not protect a stolen disk.
+	NoNewSSEKey bool
 	// Announce lists folders for the announcement to the command line, see discovery.Announce; nil: none.
 	Announce []string
 	// Prepare is called once the store is usable and before S3 clients can connect.
@@ -60,6 +63,8 @@ type Options struct {
 	Traces trace.TracerProvider
 	// WallClock is the clock of om, for tests without DataDirs; nil is time.Now.
 	WallClock func() time.Time
+
+	hasNoSSEKey bool // the start has found no key for server-side encryption, and makes none
 }
 
 // withDefaults sets the defaults of all layouts.

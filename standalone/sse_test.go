@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -48,6 +50,44 @@ func TestEncryptionKeySurvives(t *testing.T) {
 		}
 		if err := c.Close(); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+func TestStoreWithoutEncryptionKey(t *testing.T) {
+	t.Parallel()
+	for name, o := range map[string]Options{
+		"one folder":      {DataDir: t.TempDir()},
+		"several folders": {DataDirs: []string{t.TempDir() + "/a", t.TempDir() + "/b"}, Host: testHost()},
+	} {
+		// run starts the store, and returns its answer to an encrypted upload.
+		run := func(o Options) string {
+			c := start(t, o)
+			do(t, http.MethodPut, c.Endpoint()+"/bucket", nil)
+			s3 := s3raw.New(c.Endpoint())
+			r := s3.Do(t.Context(), http.MethodPut, "/bucket/k", nil, "X-Amz-Server-Side-Encryption", "AES256")
+			if err := errors.Join(r.Err, c.Close()); err != nil {
+				t.Fatal(err)
+			}
+			return fmt.Sprint(r.Status, " ", string(r.Body))
+		}
+		o.NoNewSSEKey = true
+		for range 2 {
+			if got := run(o); !strings.HasPrefix(got, "501") || !strings.Contains(got, "openssl rand") {
+				t.Errorf("%s: got %s, want 501 with the way to make a key", name, got)
+			}
+		}
+		folder := append(o.DataDirs, o.DataDir)[0]
+		if files, _ := filepath.Glob(folder + "/sse.key*"); len(files) > 0 {
+			t.Errorf("%s: the store has made %v", name, files)
+		}
+
+		makingKey := o
+		makingKey.NoNewSSEKey = false
+		for _, o := range []Options{makingKey, o} { // a store that has a key keeps using it
+			if got := run(o); got != "200 " {
+				t.Errorf("%s, with a key: got %s, want 200", name, got)
+			}
 		}
 	}
 }

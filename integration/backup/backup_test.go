@@ -99,6 +99,13 @@ func (p *photos) check(endpoint string) {
 	}
 }
 
+// newKeyFile makes a master key, and returns the setting that names its file.
+func newKeyFile(t *testing.T) string {
+	path := t.TempDir() + "/sse.key"
+	check(t, sse.CreateKeyFile(path))
+	return "ozone.s3g.sse.key.file=" + path
+}
+
 // TestFireOnOneMachine follows docs/guides/backup.md in secure mode: six disks are backed up to a folder and lost, and
 // are restored onto four.
 func TestFireOnOneMachine(t *testing.T) {
@@ -106,6 +113,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	usb := dir + "/usb"
+	keyFile := newKeyFile(t)
 	start := func(folders string, settings ...string) (*harness.Store, harness.Operator) {
 		args := []string{"-D", "ozone.security.enabled=true", "-D", backupPassword, "-D", "mini.backup.interval=1s",
 			"-D", "hdds.heartbeat.interval=1s", "-D", "hdds.scm.replication.thread.interval=1s"}
@@ -115,9 +123,9 @@ func TestFireOnOneMachine(t *testing.T) {
 		store := harness.StartServer(t, dir+"/"+folders, args...)
 		first := dir + "/" + strings.Replace(strings.Replace(folders, "{1...6}", "1", 1), "{1...4}", "1", 1)
 		return store, store.Admin(t, "-D", backupPassword, "-D", "ozone.admin.key.file="+first+"/admin.key",
-			"-D", "ozone.s3g.sse.key.file="+first+"/sse.key")
+			"-D", keyFile)
 	}
-	store, admin := start("old{1...6}", "mini.backup.to="+usb)
+	store, admin := start("old{1...6}", "mini.backup.to="+usb, keyFile) // the restored store gets the key from the backup
 	p := newPhotos(admin, store.Endpoint)
 	p.add(store.Endpoint, 20<<20+5, 9<<20, 0, 4<<10, 300<<10)
 	admin.AwaitStatus("is its disk mounted?")
@@ -509,9 +517,9 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
-	store := harness.StartServer(t, dir+"/store", "-D", "ozone.security.enabled=true")
-	admin := store.Admin(t, "-D", backupPassword, "-D", "ozone.admin.key.file="+dir+"/store/admin.key",
-		"-D", "ozone.s3g.sse.key.file="+dir+"/store/sse.key")
+	keyFile := newKeyFile(t)
+	store := harness.StartServer(t, dir+"/store", "-D", "ozone.security.enabled=true", "-D", keyFile)
+	admin := store.Admin(t, "-D", backupPassword, "-D", "ozone.admin.key.file="+dir+"/store/admin.key", "-D", keyFile)
 	p := newPhotos(admin, store.Endpoint)
 	p.add(store.Endpoint, 100<<10, 300<<10, 5)
 	// This policy denies everything to the trial's administrator, as a policy that demands TLS does.
@@ -550,8 +558,9 @@ func TestStaticKMSWorksAfterARestore(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
-	admin := harness.StartServer(t, dir+"/old").Admin(t, "-D", backupPassword,
-		"-D", "ozone.s3g.sse.key.file="+dir+"/old/sse.key", "-D", "mini.s3g.kms.static=true")
+	keyFile := newKeyFile(t)
+	admin := harness.StartServer(t, dir+"/old", "-D", keyFile).Admin(t, "-D", backupPassword,
+		"-D", keyFile, "-D", "mini.s3g.kms.static=true")
 	admin.Run("backup run --new " + dir + "/usb")
 	admin.Run("backup restore " + dir + "/usb " + dir + "/new")
 	s3, err := minio.New(strings.TrimPrefix(harness.StartServer(t, dir+"/new").Endpoint, "http://"),

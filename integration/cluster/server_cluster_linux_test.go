@@ -30,6 +30,7 @@ type serverCluster struct {
 	objects map[[2]string][]byte // by key and version
 
 	diskBytes int64 // of the disks that addMachine makes
+	isKeyless bool  // the servers get no master key, and objects are not encrypted
 }
 
 type serverMachine struct {
@@ -57,6 +58,9 @@ func (c *serverCluster) addMachine(disks int) *serverMachine {
 	m.Env = []string{"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=admin-password",
 		"OZONE_ADMIN_KEY=" + strings.Repeat("a", 64), "OZONE_BACKUP_PASSWORD=a-long-backup-password",
 		"MC_HOST_store=http://admin:admin-password@localhost:9000"}
+	if !c.isKeyless {
+		m.Env = append(m.Env, "OZONE_SSE_KEYS=k1:"+strings.Repeat("E", 43)+"=")
+	}
 	c.all = append(c.all, m)
 	return m
 }
@@ -174,17 +178,20 @@ func (m *serverMachine) s3() *minio.Client {
 	return s3
 }
 
-// write adds encrypted versions to a small and a large object.
+// write adds versions to a small and a large object. They are encrypted if the cluster has a key.
 func (m *serverMachine) write() {
 	m.t.Helper()
 	check(m.t, m.tryWrite())
 }
 
 func (m *serverMachine) tryWrite() error {
+	var options minio.PutObjectOptions
+	if !m.isKeyless {
+		options.ServerSideEncryption = encrypt.NewSSE()
+	}
 	for key, size := range map[string]int{"small": 100, "large": 3 << 20} {
 		body := bytes.Repeat([]byte(fmt.Sprintf("%08x", rand.Uint32())), size/8)
-		info, err := m.s3().PutObject(m.t.Context(), "bucket", key, bytes.NewReader(body), int64(len(body)),
-			minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
+		info, err := m.s3().PutObject(m.t.Context(), "bucket", key, bytes.NewReader(body), int64(len(body)), options)
 		if err != nil {
 			return err
 		}

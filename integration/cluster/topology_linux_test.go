@@ -53,7 +53,7 @@ func TestLifeOfAClusterInOneLine(t *testing.T) {
 	third.write()
 	third.awaitMaintenanceStatus(http.StatusPreconditionFailed)
 	third.await("mc admin info store", "Drives: 4/6 OK")
-	first.refuses("different master keys", c.line(), "MINIO_KMS_SECRET_KEY=other:"+strings.Repeat("A", 43)+"=")
+	first.refuses("different master keys", c.line(), "OZONE_SSE_KEYS=other:"+strings.Repeat("A", 43)+"=")
 	first.start(quickRepairs + c.line())
 	first.await("admin status --check", "6 datanodes", "Healthy. Survives the loss of any 1 disk or 1 machine")
 	c.wantServing(first)
@@ -227,7 +227,11 @@ func TestServerGrowsWithItsAddedDisks(t *testing.T) {
 }
 
 func growInPlace(t *testing.T, disks, step int) {
-	c := newServerCluster(t, 2, disks, 2)
+	c := newServerCluster(t)
+	c.isKeyless = true // as by default
+	for _, count := range []int{2, disks, 2} {
+		c.addMachine(count)
+	}
 	server, other := c.all[1], c.all[2]
 	repository := t.TempDir()
 	backup := "OZONE_BACKUP_TO=" + repository

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
 // keyFaults are the things that happen to a file with keys.
@@ -124,6 +125,13 @@ func newKeyOwner(t *testing.T, folders int) *keyOwner {
 	o.store = harness.Start(t, harness.Options{Folders: names, Conf: map[string]string{
 		"ozone.security.enabled": "true", "mini.datanode.om.backup.interval": "1s",
 	}})
+	// A restored store has its master key in its folders, and so has one that "ozone local run" has created.
+	check(t, o.store.Stop())
+	masterKey := sse.NewKeyFile()
+	for i := range folders {
+		check(t, os.WriteFile(fmt.Sprintf("%s/d%d/sse.key", dir, i+1), masterKey, 0o600))
+	}
+	o.store.Server.MustStart(t)
 
 	admin := o.store.Admin(t, "-D", "ozone.admin.key.file="+dir+"/d1/admin.key")
 	o.app = s3raw.New(o.store.Endpoint)

@@ -85,7 +85,8 @@ type server struct {
 
 // startStore starts a store with more settings, on folders as in harness.Options.
 func startStore(t *testing.T, folders string, more map[string]string) *server {
-	conf := map[string]string{"ozone.security.enabled": "true", "mini.memory": budget}
+	conf := map[string]string{"ozone.security.enabled": "true", "mini.memory": budget,
+		"ozone.s3g.sse.keys": "key:" + strings.Repeat("A", 43) + "="}
 	maps.Copy(conf, more)
 	store := harness.Start(t, harness.Options{Conf: conf, Folders: folders})
 	s := &server{Store: store, t: t, name: "other", shared: map[string]string{}}

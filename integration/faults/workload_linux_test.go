@@ -35,6 +35,7 @@ func layouts() []layout {
 	oneMachine := func(folders string) func(harness.Options, string) (*harness.Store, error) {
 		return func(o harness.Options, root string) (*harness.Store, error) {
 			o.Folders = filepath.Join(root, folders)
+			o.Conf["ozone.s3g.sse.keys"] = "key:" + strings.Repeat("A", 43) + "="
 			return harness.New(o)
 		}
 	}

@@ -36,8 +36,9 @@ func TestDocuments(t *testing.T) {
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			after := map[string]string{"docs/guides/iceberg.md": afterIceberg}[page]
-			stop := map[string]string{"docs/guides/encryption.md": vaultChapter}[page] // TestVaultGuide runs the rest
-			commands := codeBlocksIn(t, page, chapters(t, strings.TrimPrefix(page, "docs/"), "", stop), "sh")
+			begin := map[string]string{"docs/guides/encryption.md": "Encrypt a bucket"}[page] // the store has a key
+			stop := map[string]string{"docs/guides/encryption.md": vaultChapter}[page]        // TestVaultGuide runs the rest
+			commands := codeBlocksIn(t, page, chapters(t, strings.TrimPrefix(page, "docs/"), begin, stop), "sh")
 			conf, data := t.TempDir(), t.TempDir()
 			options := []ozonetest.Option{ozonetest.DataDir(data)}
 			if before != "" {

@@ -22,6 +22,7 @@ func twoSites(t *testing.T) *tutorialReader {
 	r.do("(umask 077; echo " + strings.TrimSpace(string(key)) + " > site2.key)")
 	r.do(`at_site2() { OZONE_ADMIN_KEY_FILE=~/site2.key ozone "$@" --om ` + other.OMAddress() + "; }")
 	r.do(`export MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=password-1
+		export OZONE_SSE_KEYS=k1:$(head -c 32 /dev/urandom | base64)
 		in_background ozone ozone server ~/data --address $S3_ADDRESS
 		export MC_HOST_store=http://admin:password-1@$S3_ADDRESS MC_HOST_site2=http://admin:password-2@$SITE2`)
 	return r

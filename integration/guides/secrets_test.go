@@ -19,15 +19,16 @@ func TestEverySecretCanBeChanged(t *testing.T) {
 	r := newTutorialReader(t)
 	r.do("MC_HOST_other=" + repository + " ozone mc mb other/backups")
 	r.follow("tutorials/production.md")
-	r.do(`ozone mc encrypt set sse-s3 store/photos
+	r.followText(section(t, "guides/encryption.md", "Create the master key"))
+	r.do(`until ozone mc encrypt set sse-s3 store/photos; do sleep 0.2; done
 		echo confidential | ozone mc pipe app/photos/encrypted.txt
-		mkdir ~/old && cp /mnt/disk1/{admin.key,sse.key,om/secret.key} ~/old
-		sed -i '1i # note: a comment is no key' /mnt/disk[1-4]/sse.key`)
+		mkdir ~/old && cp /mnt/disk1/{admin.key,om/secret.key} ~/old
+		echo "$OZONE_SSE_KEYS" > ~/old/sse.key && unset OZONE_SSE_KEYS`)
 	r.follow("guides/secrets.md")
 	r.do(`refused() { if "$@"; then exit 1; fi; }
 		until ozone mc ls store; do sleep 0.2; done # only the new certificate is trusted
 		ozone mc cat app/photos/encrypted.txt | grep confidential
-		refused grep -Ff <(cat ~/old/*) /mnt/disk[1-4]/{*.key*,om/*.key*}
+		refused grep -Ff <(cat ~/old/*) /mnt/disk[1-4]/{*.key*,om/*.key*} /etc/ozone/ozone.env
 		refused env MC_HOST_old=https://admin:password-1@localhost:9000 ozone mc ls old
 		refused env OZONE_ADMIN_KEY_FILE=$HOME/old/admin.key ozone admin status
 		refused env OZONE_BACKUP_PASSWORD=a-long-backup-password ozone backup verify "$OZONE_BACKUP_TO"
@@ -66,7 +67,8 @@ func TestVaultGuide(t *testing.T) {
 		await_status() { until ozone admin status | grep "$1"; do sleep 0.5; done; }`)
 	r.followText(chapters(t, "guides/encryption.md", vaultChapter, ""))
 	r.do(`ozone mc cat s3/photos/a | grep second
-		ozone mc cat s3/photos/.snapshot/monday/a | grep first
+		ozone sh key cp /s3v/photos .snapshot/monday/a old
+		ozone mc cat s3/photos/old | grep first
 		bao token lookup $(cat /etc/ozone/vault-token) | grep last_renewal
 		bao token revoke $(cat /etc/ozone/vault-token)
 		if ozone mc cat s3/photos/a; then exit 1; fi

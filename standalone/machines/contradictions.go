@@ -72,7 +72,11 @@ func checkMasterKeys(own Greeting, answers []answer) error {
 	for _, other := range runningMembers(own.Cluster, answers) {
 		switch {
 		case len(other.MasterKeys) == 0:
-			continue // that machine takes its keys from another one
+			continue // that machine takes its keys from another one, or gets its first key at its next start
+		case own.HasNoMasterKeys:
+			return fmt.Errorf("%s has no master key for encryption, but %s has: restart %[1]s with the same "+
+				"OZONE_SSE_KEYS or ozone.s3g.sse.key.file. A file sse.key on the disks is copied by the restart",
+				own.Host, other.Host)
 		case shareMasterKeys(own, other.Greeting):
 			agreeing++
 		case other.Serving:

@@ -179,6 +179,22 @@ func TestOnlyTheMasterKeysOfAMajorityServe(t *testing.T) {
 	}
 }
 
+func TestMachineWithoutMasterKeysServesOnlyAmongItsLike(t *testing.T) {
+	keyless := answerOf("a abc member=1")
+	keyless.HasNoMasterKeys = true
+	withKey := answerOf("b abc member=1 master=n")
+	if checkMasterKeys(keyless.Greeting, []answer{withKey}) == nil {
+		t.Error("a machine serves without the key of another")
+	}
+	if err := checkMasterKeys(keyless.Greeting, []answer{answerOf("b abc member=1")}); err != nil {
+		t.Errorf("no machine has a key: %v", err)
+	}
+	keyless.Serving = true
+	if err := checkMasterKeys(withKey.Greeting, []answer{keyless}); err != nil {
+		t.Errorf("the first machine gets a key: %v", err)
+	}
+}
+
 func TestMasterKeysInUseAreNotOutvoted(t *testing.T) {
 	serving := answerOf("b abc member=1 master=o")
 	serving.Serving = true

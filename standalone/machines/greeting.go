@@ -29,6 +29,8 @@ type Greeting struct {
 	// MasterKeys has the fingerprints of the keys of server-side encryption, of which the first encrypts. It is empty
 	// if the machine takes the keys from another one.
 	MasterKeys []string
+	// HasNoMasterKeys means that the machine has opened its disks, and got no keys from anywhere.
+	HasNoMasterKeys bool
 
 	Data    string // a folder that a store has used; "" if all are empty
 	Cluster string // the id of that store, if it is known

@@ -233,13 +233,13 @@ func minIOKeys(vars []string, settings *conf.Config) ([]byte, error) {
 func checkKeysMatchGateways(ctx context.Context, store *backup.Store, optional bool) error {
 	if store.EncryptionKeys == nil && optional {
 		return nil
-	} else if store.EncryptionKeys == nil {
-		return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption are not known here: "+
-			"set OZONE_SSE_KEYS or ozone.s3g.sse.key.file, or add --without-keys if there are none")
 	}
-	ring, err := sse.ParseKeyring(store.EncryptionKeys)
-	if err != nil {
-		return err
+	var ring *sse.Keyring // nil has no keys, which is enough for a store that has none either
+	if store.EncryptionKeys != nil {
+		var err error
+		if ring, err = sse.ParseKeyring(store.EncryptionKeys); err != nil {
+			return err
+		}
 	}
 	store.Keyring = ring
 	gateways, err := store.CompareKeys(ctx)

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/standalone"
@@ -48,6 +49,26 @@ func TestBackupNeedsAllKeysOfTheGateways(t *testing.T) {
 		err := checkKeysMatchGateways(t.Context(), &backup.Store{Client: c, EncryptionKeys: []byte(keys)}, false)
 		if (err == nil) != enough {
 			t.Errorf("with the keys %q: %v", keys, err)
+		}
+	}
+}
+
+func TestBackupNeedsNoKeysOnlyIfTheStoreHasNone(t *testing.T) {
+	t.Parallel()
+	for _, isKeyless := range []bool{true, false} {
+		store, err := standalone.Start(t.Context(), standalone.Options{DataDir: t.TempDir(), NoNewSSEKey: isKeyless})
+		if err != nil {
+			t.Fatal(err)
+		}
+		testenv.Eventually(t, "the gateway to announce itself", func() bool {
+			gateways, _ := store.Client().RunningGateways(t.Context())
+			return len(gateways) > 0
+		})
+		if err := checkKeysMatchGateways(t.Context(), &backup.Store{Client: store.Client()}, false); (err == nil) != isKeyless {
+			t.Errorf("keyless = %v: got %v", isKeyless, err)
+		}
+		if err := store.Close(); err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -343,7 +343,7 @@ func TestPrecedence(t *testing.T) {
 		{"", "ozone.security.enabled=false mini.s3g.audit.file=log", "", "http=:9000 https= warnings=1"},
 	} {
 		c, env := testConfig(t, strings.Fields(test.defines)...), testEnvironment(t, "MINIO_ADDRESS="+test.variable)
-		err := options{address: test.flag}.configure(c, env, "")
+		err := (&options{address: test.flag}).configure(c, env, "")
 		got := fmt.Sprintf("http=%s https=%s warnings=%d", c.String("ozone.s3g.http-address"),
 			c.String("ozone.s3g.https-address"), len(env.warnings)+len(c.WithoutEffect(nil)))
 		if err != nil {

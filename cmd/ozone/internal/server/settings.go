@@ -49,7 +49,8 @@ func setDefaults(c *conf.Config) error {
 }
 
 // configure sets the keys that the flags and MinIO's variables stand for.
-func (o options) configure(c *conf.Config, env *environment, home string) error {
+func (o *options) configure(c *conf.Config, env *environment, home string) error {
+	o.NoNewSSEKey = true // the key for encryption comes from these settings, or the store has its own
 	root, err := env.credentials()
 	if err != nil {
 		return err

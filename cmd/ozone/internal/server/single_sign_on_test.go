@@ -30,7 +30,7 @@ func TestSingleSignOnVariables(t *testing.T) {
 			environ = append(environ, openIDPrefix+v)
 		}
 		c, cfg := testConfig(t), s3g.DefaultConfig()
-		err := options{}.configure(c, testEnvironment(t, environ...), "")
+		err := new(options).configure(c, testEnvironment(t, environ...), "")
 		c.Fill(&cfg)
 		got := "client " + cmp.Or(cfg.SingleSignOn.ClientID, "none") + " " + cfg.SingleSignOn.ClientSecret
 		if err = cmp.Or(err, cfg.Validate()); err != nil {
