@@ -2,12 +2,15 @@ package om
 
 import (
 	"context"
+	"path/filepath"
 
 	"github.com/rs/zerolog"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/formerfolders"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
 // Program describes the om program, which "ozone local om" runs too.
@@ -34,5 +37,27 @@ func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 		return nil, err
 	}
 	cfg.Traces = traces
-	return Open(cfg, log)
+	if len(cfg.Peers) > 1 { // an empty om of a group gets the metadata from the others
+		return Open(cfg, log)
+	}
+
+	// Only an om creates a store, so the other servers need no record of their folders.
+	dir, err := filepath.Abs(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	former, folders := formerfolders.InHome(c.Home()), []string{dir}
+	names, err := presence.Names(dir)
+	if err == nil && len(names) == 0 {
+		err = former.Check(folders, "new") // any file will do
+	}
+	if err != nil {
+		return nil, err
+	}
+	server, err := Open(cfg, log)
+	if err != nil {
+		return nil, err
+	}
+	_ = former.Remember(folders, folders) // only the record of a service can fail
+	return server, nil
 }

@@ -89,6 +89,14 @@ func (s *diskStore) openSet(ctx context.Context, opts disks.Options) (err error)
 
 func (s *diskStore) folders() []string { return s.c.opts.DataDirs }
 
+func (s *diskStore) rememberFolders() error {
+	var working []string
+	for _, d := range s.set.InUse() {
+		working = append(working, d.Path)
+	}
+	return s.c.opts.FormerFolders.Remember(s.folders(), working)
+}
+
 // keyFolders returns the folders from which the key files can be read, beginning with Cluster.DataDir.
 func (s *diskStore) keyFolders() []string {
 	folders := []string{s.c.DataDir()}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -134,6 +135,15 @@ func (f *oneFolder) watchSecretKey() {
 func (f *oneFolder) folders() []string        { return []string{f.c.DataDir()} }
 func (f *oneFolder) drainTime() time.Duration { return 0 }
 
+// rememberFolders records a converted store under the folder of MinIO, which is the one that a start names.
+func (f *oneFolder) rememberFolders() error {
+	if f.c.opts.Ephemeral {
+		return nil
+	}
+	named := []string{strings.TrimSuffix(f.c.DataDir(), "/.mini-ozone")}
+	return f.c.opts.FormerFolders.Remember(named, named)
+}
+
 // lockFolder creates the store's folder if necessary, and locks it until the store is closed. An ephemeral store gets a
 // temporary folder, which is deleted at the close.
 func (f *oneFolder) lockFolder(ctx context.Context) error {
@@ -197,7 +207,7 @@ func (f *oneFolder) checkNotEmptyByMistake(ctx context.Context) error {
 		return ozerr.New(ozerr.Unavailable, "%s has no data, and %v. Mount it, then start again. "+
 			"To use the folder as it is, create an empty file %q in it", f.c.DataDir(), err, disks.NewFile)
 	}
-	// The path is probably wrong if a parent or a subfolder has a store, or if the last start used other folders.
+	// The path is probably wrong if a parent or a subfolder has a store, or if an earlier start has seen one.
 	return disks.CheckNoneNearby(ctx, f.c.DataDir(), f.c.opts.FormerFolders)
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/formerfolders"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
@@ -30,8 +31,8 @@ type Options struct {
 	DataDir string
 	// DataDirs are 2 to 60 folders on different disks, in any order, which replace DataDir.
 	DataDirs []string
-	// FormerFolders are those of the last start of this service. No store is created in entirely different ones.
-	FormerFolders []string
+	// FormerFolders remembers the folders, so that no empty store is created while this one is out of sight.
+	FormerFolders formerfolders.Record
 	// Machine makes this process one machine of a cluster, whose folders replace DataDirs; nil: the store is all here.
 	Machine *Machine
 	// TablesDir is an optional folder on a fast disk for om's tables, and requires DataDirs. Losing it

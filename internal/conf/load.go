@@ -95,6 +95,9 @@ func (c *Config) loadFile(o Options) error {
 	return nil
 }
 
+// Home returns the home directory in the environment that was loaded, or "".
+func (c *Config) Home() string { return c.env["HOME"] }
+
 // Environ returns the values that are set, as environment variables for another process.
 func (c *Config) Environ() []string {
 	list := make([]string, 0, len(c.set))

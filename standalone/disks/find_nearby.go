@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/formerfolders"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
@@ -73,12 +74,12 @@ func hasStore(dir string) bool {
 }
 
 // checkNoneNearby refuses to create an empty store if the command line seems to have missed an existing one. There are
-// two signs of that: a store close to the named folders, or a record that this service has run on other folders.
+// two signs of that: a store close to the named folders, or the record of the former folders.
 func (s *Set) checkNoneNearby(ctx context.Context) error {
 	found := s.findNearby(ctx)
 	if len(found) == 0 {
 		// A cancelled search finds nothing either, and must not pass for an all-clear.
-		return cmp.Or(ctx.Err(), s.checkNoEarlierRunElsewhere())
+		return cmp.Or(ctx.Err(), s.opts.FormerFolders.Check(s.opts.Paths, NewFile))
 	}
 	return ozerr.New(ozerr.InvalidRequest, "there is a store in %s, but the command line names only folders without "+
 		"one. Nothing was changed. To keep its objects, name exactly its folders. To begin an empty store beside it, "+
@@ -86,28 +87,8 @@ func (s *Set) checkNoneNearby(ctx context.Context) error {
 }
 
 // CheckNoneNearby returns an error if there is a store up to two levels above or below a folder that has none, or if
-// the folder is not among the former ones, see Options.FormerFolders.
-func CheckNoneNearby(ctx context.Context, dir string, former []string) error {
+// former knows of a store that the folder hides.
+func CheckNoneNearby(ctx context.Context, dir string, former formerfolders.Record) error {
 	s := &Set{opts: Options{Paths: []string{dir}, FormerFolders: former, timeouts: defaultTimeouts()}}
 	return s.checkNoneNearby(ctx)
-}
-
-// forgottenFolders returns Options.FormerFolders if the command line names none of them. It does not look into them,
-// because their disks may not be mounted.
-func (s *Set) forgottenFolders() []string {
-	if slices.ContainsFunc(s.opts.FormerFolders, func(dir string) bool { return slices.Contains(s.opts.Paths, dir) }) {
-		return nil
-	}
-	return s.opts.FormerFolders
-}
-
-// checkNoEarlierRunElsewhere refuses to create an empty store if the service has run on other folders.
-func (s *Set) checkNoEarlierRunElsewhere() error {
-	former := s.forgottenFolders()
-	if len(former) == 0 {
-		return nil
-	}
-	return ozerr.New(ozerr.InvalidRequest, "this service has run on %s, but its settings now name only folders "+
-		"without a store. Nothing was changed. Correct MINIO_VOLUMES, and check the other settings too. To begin an "+
-		"empty store, create an empty file %q in %s", strings.Join(former, " "), NewFile, s.opts.Paths[0])
 }

@@ -59,10 +59,17 @@ func Survey(ctx context.Context, opts Options) (Findings, error) {
 	found := set.findings(labelled)
 	if len(found.WithData) == 0 {
 		// The command line may have missed an existing store. Look for one near the empty folders. Failing that, report
-		// the folders of the service's last run, if they were different ones.
+		// what the record of the former folders knows.
 		found.Nearby = set.findNearby(ctx)
 		if len(found.Nearby) == 0 {
-			found.Nearby = set.forgottenFolders()
+			former, err := opts.FormerFolders.Find(opts.Paths)
+			if err != nil {
+				return Findings{}, err
+			}
+			found.Nearby = former.Folders
+			if former.Mount != "" {
+				found.Nearby = []string{former.Folders[0] + " (first mount the disk at " + former.Mount + ")"}
+			}
 		}
 	}
 	return found, ctx.Err()

@@ -23,6 +23,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/formerfolders"
 	"github.com/mini-ozone/mini-ozone/internal/outlier"
 	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -49,8 +50,8 @@ type Options struct {
 	Role *machines.Role
 	// DefaultFolders are where a single server on this machine has its data unless it is told otherwise. See Survey.
 	DefaultFolders []string
-	// FormerFolders are those of the last start of this service. No store is created in entirely different ones.
-	FormerFolders []string
+	// FormerFolders knows of stores that empty folders may hide. No store is created instead of one of them.
+	FormerFolders formerfolders.Record
 	// TablesDir is the folder that the user has chosen for om's tables, or "". A copy of the store must not share it.
 	TablesDir string
 

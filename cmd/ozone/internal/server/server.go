@@ -93,7 +93,7 @@ single-drive MinIO is converted once, and MinIO's files stay as they are. Other 
 	f.StringVar(&o.TablesDir, "metadata-dir", "",
 		"`folder` on an SSD for the metadata database, with several disks")
 	f.StringVar(&o.foldersFile, "folders-file", "",
-		"`file` that remembers the folders; no new store is created in others")
+		"`file` instead of ~/.ozone/folders; no new store is created in other folders")
 	f.BoolVar(&o.quiet, "quiet", false, "print only warnings and errors")
 	f.BoolVar(&o.json, "json", false, "print log lines as JSON")
 	o.addHiddenFlags(f)
@@ -190,9 +190,6 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	}
 	// A link or a cluster's URL may lead into ~/.ozone too. A refused start must not create that folder needlessly.
 	cmdlocal.MakePrivate(s.Home)
-	if err := o.recordFolders(cluster.Folders()); err != nil { // a full system disk must not stop the store
-		fmt.Fprintln(s.Err, "WARNING: the folders of the store were not recorded:", err)
-	}
 	if !o.quiet {
 		printStarted(s.Err, cluster, c)
 	}
@@ -219,9 +216,7 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 	if err != nil {
 		return "", err
 	}
-	if o.FormerFolders, err = o.formerFolders(); err != nil {
-		return "", err
-	}
+	o.FormerFolders = o.formerFolders(s.Home)
 	o.Host.LaunchOM = cmdlocal.OMProcess(s) // a store with several folders runs om as a separate process
 
 	isCluster := slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(dir, "://") })

@@ -5,29 +5,18 @@ package server
 import (
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
-	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
-	"github.com/mini-ozone/mini-ozone/internal/system/presence"
+	"github.com/mini-ozone/mini-ozone/internal/formerfolders"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
-// formerFolders returns what recordFolders has written at an earlier start.
-func (o options) formerFolders() ([]string, error) {
+// formerFolders returns where the folders of the store are remembered. A service has a file of its own.
+func (o options) formerFolders(home string) formerfolders.Record {
 	if o.foldersFile == "" {
-		return nil, nil
+		return formerfolders.InHome(home)
 	}
-	text, err := presence.ReadFile(o.foldersFile)
-	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }), err
-}
-
-// recordFolders notes the folders of the running store outside of them, so that lost settings are noticed.
-func (o options) recordFolders(folders []string) error {
-	if o.foldersFile == "" || slices.Equal(folders, o.FormerFolders) {
-		return nil
-	}
-	return atomicfile.ReplaceFile(o.foldersFile, []byte(strings.Join(folders, "\n")+"\n"), atomicfile.Sync)
+	return formerfolders.Record{File: o.foldersFile, IsOfService: true}
 }
 
 // settingsWithoutEffect returns a warning for each setting that the administrator has made, but this store ignores.
