@@ -25,9 +25,6 @@ func TestNoEmptyStoreWithoutItsMount(t *testing.T) {
 		"several disks": {[]string{"data", "more"}, []string{"data", "more"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if len(folders.first) > 1 {
-				testenv.Medium(t)
-			}
 			t.Parallel()
 			disk, former := testenv.FastTempDir(t), formerfolders.InHome(t.TempDir())
 			former.MountTable = filepath.Join(t.TempDir(), "mountinfo")
