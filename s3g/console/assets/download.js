@@ -9,6 +9,7 @@ import { count, guard, h, notify, size } from './dom.js';
 export function download(app, bucket, key, version, more = {}) {
   const name = key.split('/').filter(Boolean).pop() ?? key;
   const escaped = encodeURIComponent(name).replace(/['()*]/g, escape);
+  /** @type {Record<string, string>} */
   const query = { ...more, 'response-content-disposition': `attachment; filename*=UTF-8''${escaped}` };
   if (version) query.versionId = version;
   h('a', { href: app.s3.link({ bucket, key, query }, 3600), download: name }).click();
