@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/formerfolders"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
@@ -13,7 +14,7 @@ func TestNoEmptyStoreInsideOrAroundAnother(t *testing.T) {
 	s.stop()
 	inside.o.Paths = []string{s.path(1, "data"), s.path(2, "data")}
 	inside.refuses("there is a store in " + s.path(1))
-	if err := CheckNoneNearby(t.Context(), filepath.Dir(s.path(1)), nil); err == nil {
+	if err := CheckNoneNearby(t.Context(), filepath.Dir(s.path(1)), formerfolders.Record{}); err == nil {
 		t.Error("the folder above the store is accepted")
 	}
 	s.must(os.Mkdir(inside.path(1), 0o700), os.WriteFile(inside.path(1, NewFile), nil, 0o600))
