@@ -68,6 +68,9 @@ type Config struct {
 
 	ReleaseLocks bool `conf:"mini.om.lock.release"`
 
+	// HonorsPublicACLs leaves new buckets without IgnorePublicAcls in secure mode too.
+	HonorsPublicACLs bool `conf:"mini.om.bucket.public.acls"`
+
 	MinDisk uint64 `conf:"mini.om.min.free.space"`
 	// DiskLimit makes the disk of Dir smaller than statfs(2) says. Optional.
 	DiskLimit *dirsize.Limit

@@ -1,6 +1,7 @@
 package om
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -109,15 +110,16 @@ func completeReplicationJob(job *ompb.JobStatus, target *ompb.ReplicationTarget)
 	lag := replicationLag(target, job)
 	isBehind := lag > replicationLate || outageOf(job) > outageTolerated
 	// A recovery or an undo marks the target as unchecked: versions that count as sent may not have arrived.
-	mayLackSentVersions := target.Unchecked != 0
+	mayLackSentVersions := target.Unchecked != 0 || target.LeftOut > 0
+	failed := target.Failed - target.Awaited // an awaited version may be on its way from another site
 
 	report := &ompb.JobReport{
 		Title:       "Replication",
 		Text:        describeReplication(target),
 		Error:       replicationError(target, job),
 		LateAfterNs: int64(replicationLate),
-		Waiting:     target.Waiting - target.Failed, // the target's count includes the failed versions
-		Failed:      target.Failed,
+		Waiting:     target.Waiting - failed, // the target's count includes the failed versions
+		Failed:      failed,
 	}
 	// Operators take AgeNs to mean that everything older has reached the target. So set it only if that is certain.
 	mayLackOldVersions := isSendingExistingObjects(target) || mayLackSentVersions
@@ -158,8 +160,9 @@ func replicationError(target *ompb.ReplicationTarget, job *ompb.JobStatus) strin
 	if job.Report.Error != "" { // an outage of the whole target matters more than the failure of single versions
 		failure = "nothing can be sent: " + job.Report.Error
 	}
-	if target.Unchecked != 0 { // the target may lack versions that count as sent
-		return strings.TrimSuffix(target.UncheckedWarning()+"; "+failure, "; ")
+	// The target may lack versions that count as sent.
+	if warning := cmp.Or(target.UncheckedWarning(), target.LeftOutWarning()); warning != "" {
+		return strings.TrimSuffix(warning+"; "+failure, "; ")
 	}
 	return failure
 }
@@ -169,9 +172,6 @@ func describeReplication(t *ompb.ReplicationTarget) string {
 	text := describeTarget(t)
 	if isSendingExistingObjects(t) {
 		text += ", with existing objects"
-	}
-	if t.LeftOut > 0 {
-		text += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded", t.LeftOut)
 	}
 	if t.LostDeletions {
 		text += "; the target may still have versions that were deleted here"

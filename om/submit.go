@@ -280,6 +280,9 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 	if err != nil {
 		return nil, err
 	}
+	if req, err = s.withAccessRules(req); err != nil {
+		return nil, err
+	}
 	if err := errors.Join(s.checkSpace(req), s.events.CheckTargets(req), s.checkNodeChange(req)); err != nil {
 		return nil, err
 	}

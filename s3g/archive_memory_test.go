@@ -39,7 +39,7 @@ func TestPausedArchivesAreChargedForTheirMemory(t *testing.T) {
 	cfg.Secure = true
 	cfg.RootAccessKey = "root"
 	cfg.RootSecretKey = "root/secret+"
-	store := standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure()))
+	store := standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure(), publicACLs))
 	url, charged := s3g.ServeWithCharges(t, cfg, store, zerolog.Nop())
 	root := signer{cfg.RootAccessKey, cfg.RootSecretKey}
 	w := &town{T: t, url: url, signers: map[string]signer{"root": root}}

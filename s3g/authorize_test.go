@@ -34,9 +34,14 @@ type town struct {
 	byPathAlone bool
 }
 
-func newTown(t *testing.T) *town {
+// publicACLs lets public ACLs take effect in new buckets, so that a test sees an ACL that opens too much.
+var publicACLs = ozonetest.Set("mini.om.bucket.public.acls", "true")
+
+func newTown(t *testing.T) *town { return newTownWith(t, publicACLs) }
+
+func newTownWith(t *testing.T, options ...ozonetest.Option) *town {
 	t.Helper()
-	w := &town{T: t, cluster: ozonetest.Start(t, ozonetest.Secure()), signers: map[string]signer{"": {}}, log: new(syncBuffer)}
+	w := &town{T: t, cluster: ozonetest.Start(t, append(options, ozonetest.Secure())...), signers: map[string]signer{"": {}}, log: new(syncBuffer)}
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey, cfg.Domains = true, "root", "root/secret+", []string{"s3.example"}
 	w.signers["root"] = signer{cfg.RootAccessKey, cfg.RootSecretKey}

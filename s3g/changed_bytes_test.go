@@ -300,7 +300,7 @@ func newWire(t *testing.T) *wire {
 	cfg.Secure = true
 	cfg.RootAccessKey = "root"
 	cfg.RootSecretKey = signedSecret
-	store := standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(testenv.FastTempDir(t))))
+	store := standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure(), publicACLs, ozonetest.DataDir(testenv.FastTempDir(t))))
 	gateway, err := s3g.Guarded(t, cfg, store, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)

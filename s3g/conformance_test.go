@@ -185,7 +185,7 @@ func TestConformanceAnonymous(t *testing.T) {
 
 // In secure mode with two users.
 func TestConformanceSecure(t *testing.T) {
-	c, tg := runConformance(t, ozonetest.Secure())
+	c, tg := runConformance(t, ozonetest.Secure(), publicACLs)
 	tg.Secure = true
 	tg.AccessKey, tg.SecretKey = "alice", c.Secret(t, "alice")
 	tg.Other = conformance.User{AccessKey: "bob", SecretKey: c.Secret(t, "bob")}

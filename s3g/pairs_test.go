@@ -282,7 +282,7 @@ func newStage(t *testing.T, scene scene) *stage {
 		om = bareOM{s.node}
 	} else {
 		dir := testenv.FastTempDir(t)
-		cluster := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(dir))
+		cluster := ozonetest.Start(t, ozonetest.Secure(), publicACLs, ozonetest.DataDir(dir))
 		if network.Key, err = adminkey.Read(filepath.Join(dir, "admin.key")); err != nil {
 			t.Fatal(err)
 		}

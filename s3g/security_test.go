@@ -87,7 +87,7 @@ const treasure = "alice's own"
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	cluster := ozonetest.Start(t, ozonetest.Secure())
+	cluster := ozonetest.Start(t, ozonetest.Secure(), publicACLs)
 	cfg, log := s3g.DefaultConfig(), new(syncBuffer)
 	cfg.Secure = true
 	h, err := s3g.Guarded(t, cfg, standalone.ClientOf(cluster), zerolog.New(log))

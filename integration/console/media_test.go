@@ -27,7 +27,7 @@ const recordVideo = `{
 // sharedMedia opens objects with media types in secure mode. A video plays, but a disguised page cannot reach the
 // storage of the console.
 func sharedMedia(t *testing.T, ctx context.Context) {
-	store := ozonetest.Start(t, ozonetest.Secure())
+	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.om.bucket.public.acls", "true"))
 	s3 := s3raw.New(store.Endpoint())
 	s3.Sign = s3raw.SignAs("alice", store.Secret(t, "alice"))
 	s3.MustPut(t, "/media", nil)

@@ -33,6 +33,7 @@ func TestSecureContainers(t *testing.T) {
 	t.Cleanup(func() { _ = exec.Command("docker", "volume", "rm", "-f", keys).Run() }) // after the containers
 	c := startContainers(t, map[string]string{
 		"ozone.security.enabled": "true", "ozone.admin.key.file": "/keys/admin.key",
+		"mini.om.bucket.public.acls": "true", // for the cases about ACLs
 	}, testcontainers.VolumeMount(keys, "/keys"))
 	secret := func(user string) string {
 		t.Helper()

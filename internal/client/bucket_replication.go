@@ -27,7 +27,8 @@ type Target struct {
 
 	Waiting, Failed      uint64 // changes; Waiting does not include the failed ones
 	Sent, SentBytes      uint64 // since ScanBegan
-	LeftOut              uint64 // copies from other stores that were not marked, by the last scan or since
+	Awaited              uint64 // versions that have arrived by replication, and that the target lacked; not in Failed
+	LeftOut              string // why the target may lack versions from other stores, and what to do
 	LostDeletions        bool   // it may have missed deletions that no undo can send any more
 	Scanning             bool   // existing versions are being marked
 	ScanBegan, ScanEnded time.Time
@@ -90,6 +91,7 @@ type Unsent struct {
 	Key, VersionID   string
 	Written, Removed bool
 	Scanned, Resync  bool
+	OnlyCheck        bool // the version is not sent, and the change fails for as long as the target lacks it
 	Time, Date       time.Time
 	Error            string
 	Bytes            uint64 // that were sent, for FinishUnsent
@@ -151,7 +153,8 @@ func (c *Client) ListUnsent(ctx context.Context, t *Target, failed bool, after [
 		ompb.New(&ompb.ListUnsent{BucketId: t.SourceID, Target: t.ID, Failed: failed, After: after}))
 	rows := mapSlice(resp.GetUnsent().GetRows(), func(r *ompb.Unsent) Unsent {
 		return Unsent{Position: r.Position, Key: r.Key, VersionID: r.VersionId, Written: r.Written, Removed: r.Removed,
-			Scanned: r.Scanned, Resync: r.Resync, Time: fromNS(r.TimeNs), Date: fromNS(r.DateNs), Error: r.Error}
+			Scanned: r.Scanned, Resync: r.Resync, OnlyCheck: r.OnlyCheck, Time: fromNS(r.TimeNs),
+			Date: fromNS(r.DateNs), Error: r.Error}
 	})
 	return targetFrom(resp.GetUnsent().GetTarget()), rows, err
 }
@@ -192,7 +195,8 @@ func targetFrom(row *ompb.ReplicationTarget) Target {
 
 		// The queue of changes. om counts failed changes as waiting too, whereas Target keeps the two apart.
 		Waiting:   row.GetWaiting() - row.GetFailed(),
-		Failed:    row.GetFailed(),
+		Failed:    row.GetFailed() - row.GetAwaited(),
+		Awaited:   row.GetAwaited(),
 		Oldest:    fromNS(row.GetOldestNs()),
 		Sent:      row.GetSent(),
 		SentBytes: row.GetSentBytes(),
@@ -201,13 +205,13 @@ func targetFrom(row *ompb.ReplicationTarget) Target {
 		Scanning:  row.GetScan() != nil,
 		ScanBegan: fromNS(row.GetScanBeganNs()),
 		ScanEnded: fromNS(row.GetScanEndedNs()),
-		LeftOut:   row.GetLeftOut(),
 
 		// Problems.
 		Failure:       row.GetFailure(),
 		Trouble:       row.GetTrouble(),
 		LostDeletions: row.GetLostDeletions(),
 		WhyUnverified: row.UncheckedWarning(),
+		LeftOut:       row.LeftOutWarning(),
 	}
 }
 

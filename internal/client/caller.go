@@ -52,8 +52,8 @@ func QueueUser(ctx context.Context) string {
 
 type asReplicaKey struct{}
 
-// AsReplica returns a context for changes that are copied from another store. They are not replicated. The
-// argument replicated is true for bucket replication and false for an import.
+// AsReplica returns a context for changes that are copied from another store. The argument replicated is true for
+// bucket replication, whose changes are not replicated in turn, and false for an import.
 func AsReplica(ctx context.Context, replicated bool) context.Context {
 	return context.WithValue(ctx, asReplicaKey{}, replicated)
 }

@@ -65,7 +65,7 @@ func attachOrigin(ctx context.Context, req *ompb.Request) {
 	// ctx has this value only if the change is copied from another store. The value says how it is copied: true for
 	// bucket replication, and false for an import.
 	byReplication, isCopied := ctx.Value(asReplicaKey{}).(bool)
-	req.Replica = isCopied // om does not replicate a copied change any further
+	req.Replica = isCopied
 	req.Replicated = byReplication
 }
 

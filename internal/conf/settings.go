@@ -109,6 +109,8 @@ var keys = []Key{
 	{Name: "mini.metrics.public", Kind: KindBool, Default: "false",
 		Doc: "Secure mode: serve /metrics on the web address of each server without a token. " +
 			"Metrics contain the names of buckets."},
+	{Name: "mini.om.bucket.public.acls", Kind: KindBool, Default: "false",
+		Doc: "Secure mode: public ACLs take effect in new buckets, which otherwise get IgnorePublicAcls."},
 	{Name: "mini.om.check.interval", Kind: KindDuration, Default: "7d", Min: "0", Unstable: true,
 		Doc: "How often the whole store is checked, as by \"ozone admin check\". 0 means only on request."},
 	{Name: "mini.om.clock.max.offset", Kind: KindDuration, Default: "5s", Min: "1s", Unstable: true,

@@ -21,6 +21,7 @@ const (
 	BlockedByLaterDeletion Kind = "superseded"
 	Expired                Kind = "expired"
 	RestoredWithPublicACL  Kind = "published"
+	RestoredPrivate        Kind = "unpublished"
 	Relabelled             Kind = "relabelled"
 	KeyOccupied            Kind = "taken"
 	DeletedByOther         Kind = "deleted-by-other"
@@ -63,6 +64,8 @@ func (k Kind) Text(by string) string {
 		return "Not restored, because lifecycle rules deleted them, which " + by + " may have caused"
 	case RestoredWithPublicACL:
 		return "These objects come back with a public ACL, which they may not have had at that point in time"
+	case RestoredPrivate:
+		return "These objects come back without their public ACL, which they got after that point in time"
 	case Relabelled:
 		return "Check the tags and ACLs of these keys, which have changed since that point in time and are not undone"
 	case KeyOccupied:

@@ -1,8 +1,10 @@
 package revert
 
 import (
+	"cmp"
 	"encoding/json"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -35,6 +37,41 @@ func checkPolicyName(b *ompb.BucketInfo, setting *ompb.Setting) error {
 	}
 	return nil
 }
+
+// RenamePolicy returns a bucket policy in which all resources refer to the bucket name. A policy is accepted only if
+// each of its resources is its own bucket or lies in it, so the earlier name need not be known.
+func RenamePolicy(document []byte, name string) (_ []byte, err error) {
+	var policy map[string]json.RawMessage
+	var statements oneOrMany[map[string]json.RawMessage]
+	if err := cmp.Or(json.Unmarshal(document, &policy), json.Unmarshal(policy["Statement"], &statements)); err != nil {
+		return nil, err
+	}
+	for _, statement := range statements {
+		for _, element := range []string{"Resource", "NotResource"} {
+			if statement[element] == nil {
+				continue
+			}
+			var resources oneOrMany[string]
+			if err := json.Unmarshal(statement[element], &resources); err != nil {
+				return nil, err
+			}
+			for i, arn := range resources {
+				resources[i] = bucketInARN.ReplaceAllString(arn, "${1}"+name+"${2}")
+			}
+			if statement[element], err = json.Marshal(resources); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if policy["Statement"], err = json.Marshal(statements); err != nil {
+		return nil, err
+	}
+	return json.Marshal(policy)
+}
+
+// bucketInARN matches an ARN up to the end of the bucket's name or pattern. A star at that end is captured, because it
+// matches keys too.
+var bucketInARN = regexp.MustCompile(`^((?:[^:]*:){5})[^/]*?(\*?(?:/|$))`)
 
 // oneOrMany is a list in a policy, where a single element needs no brackets.
 type oneOrMany[T any] []T

@@ -108,6 +108,9 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 		b.Versioning = enabled
 		b.ObjectLock = &ompb.ObjectLock{}
 	}
+	if r.IgnorePublicAcls {
+		b.PublicAccessBlock = &ompb.PublicAccessBlock{IgnorePublicAcls: true}
+	}
 	for _, d := range r.Documents {
 		c.putDocument(b, d)
 	}

@@ -197,9 +197,9 @@ func (c *call) commitEdit(bucket *ompb.BucketInfo, why cause, edit *edit) {
 	}
 	c.countUsage(bucket, edit.growth())
 
-	// Queue the edit for replication to other stores. An edit that has itself come from another store is never
-	// forwarded. queueEdit must see it all the same, to count the versions that each target is missing as a result.
-	if why.replicates || why.isFromOtherStore() {
+	// Queue the edit for replication to other stores. An edit that has itself arrived by replication is never
+	// forwarded. queueEdit must see it all the same, because a target may lack the version as a result.
+	if why.replicates || why == byCopy {
 		wasNewest := edit.old.SameVersion(newest)
 		c.queueEdit(bucket, why, edit, wasNewest)
 	}
@@ -252,7 +252,7 @@ func (c *call) assignServerFields(bucket *ompb.BucketInfo, why cause, edit *edit
 	// Give the version a serial number, a position among the versions of its key, and an id that is made of both.
 	c.assignIdentityAndAge(version)
 	version.OrderNs = c.orderNsOfNew(edit, newest)
-	if why.replicates && c.replicatesVersions(bucket) {
+	if why.replicates && !why.keepsDates && c.replicatesVersions(bucket) {
 		// The targets of replication sort versions by date, and must arrive at the same order.
 		version.ModifiedNs = version.OrderNs
 	}

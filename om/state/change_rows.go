@@ -216,6 +216,7 @@ func (c *call) writeAttributes(bucket *ompb.BucketInfo, edit *edit) {
 	// An undo reverts neither ACLs nor tags. Record when they changed, so that it can warn the user.
 	if !proto.Equal(edit.old.Acl, edit.new.Acl) || !maps.Equal(edit.old.Meta.GetTags(), edit.new.Meta.GetTags()) {
 		edit.new.RelabelledIndex = c.index
+		c.notePublication(edit)
 	}
 
 	// A snapshot must keep showing the old tags. So record the change like an overwrite: a copy with the old tags

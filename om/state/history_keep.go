@@ -179,6 +179,7 @@ func (c *call) updatePastCopy(row []byte, version *ompb.KeyInfo, keepTags bool) 
 
 	// Record when the labels (the ACL and the tags) have changed, and who has changed them.
 	pastCopy.RelabelledIndex = version.RelabelledIndex
+	pastCopy.PublishedIndex = version.PublishedIndex
 	c.addLabelChange(pastCopy, oldLabels, nil /* onBehalfOf */)
 
 	pastCopy.SetLocks(version.LockChanges)

@@ -126,9 +126,17 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 		bucket.Name = r.Name
 		bucket.Link = "" // the new name also replaces any alias that the bucket had in S3
 	}
+	if err := checkDocumentSize(r.Policy); err != nil {
+		return nil, err
+	}
 	bucket.ModifiedNs = c.now()
 	if err := c.addBucketAgain(bucket); err != nil {
 		return nil, err
+	}
+	if r.Policy != nil {
+		c.putDocument(bucket, &ompb.BucketDocument{Kind: "policy", Content: r.Policy.Content,
+			Principals: r.Policy.Principals})
+		c.putBucketSettings(bucket)
 	}
 
 	// The undo that follows needs the details of the deletion, so put them into the response before clearing them.

@@ -200,7 +200,7 @@ func TestUndoSaysThatEvictionHasTakenWhatItNeeds(t *testing.T) {
 			victim = m.putAs("mallory", 3)
 		}
 		req := removeVersion("bkt", "k", victim)
-		req.Replica = unsent
+		req.Replica, req.Replicated = unsent, unsent
 		m.removed(req)
 		r := &ompb.PlanUndo{Ref: ref("bkt"), At: atSnapshot("s"), Exact: true, AcceptIncomplete: true}
 		before := m.plan(r)

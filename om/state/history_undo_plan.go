@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -51,6 +53,7 @@ func (c *call) newUndoPage(bucket *ompb.BucketInfo, r *ompb.PlanUndo) *undoPage 
 		DeletedBucketID: r.DeletedId,
 		Versioned:       bucket.Versioning != "",
 		ToSnapshot:      r.At.GetSnapshot() != "",
+		KeepsPrivate:    FeatureLevel(c.tx) >= ompb.PrivateUndoLevel,
 		WorkFiles:       restoresWorkFiles(r),
 	}
 	return &undoPage{Undo: options, c: c, r: r, bucket: bucket, limit: newPageLimit(r.Limit), plan: &ompb.UndoPlan{}}
@@ -349,6 +352,14 @@ func (u *undoPage) completeStep(step *ompb.UndoStep, cursor undoplan.Cursor, cur
 		step.Refusal = u.predictRefusal(step.Version)
 	case !u.Versioned: // the step overwrites or deletes the current version
 		step.Refusal = u.predictRefusal(current)
+	}
+
+	if u.KeepsPrivate && !step.Restore.Delete {
+		step.Restore.PrivateSince = u.FromIndex
+		if undoplan.IsPublishedAfter(step.Version, u.FromIndex) { // a gateway authorizes the ACL that it is shown
+			step.Version = proto.CloneOf(step.Version)
+			step.Version.Acl = undoplan.WithoutPublicGrants(step.Version.Acl)
+		}
 	}
 
 	// An unsigned request is recorded with an empty user, whom UserName presents as "anonymous".

@@ -3,14 +3,13 @@ package state
 import (
 	"cmp"
 	"errors"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/om/undoplan"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -122,7 +121,10 @@ func (c *call) restoreCurrent(bucket *ompb.BucketInfo, step *ompb.KeyToRestore, 
 		return c.undoCreation(bucket, step.Key, current)
 	}
 	if bucket.Versioning != "" {
-		return c.change(bucket, c.cause(), c.editsToMakeCurrent(bucket, version, step)...)
+		if err := c.change(bucket, c.cause(), c.editsToMakeCurrent(bucket, version, step)...); err != nil {
+			return err
+		}
+		return c.keepUncoveredPrivate(bucket, step)
 	}
 
 	// Without versioning, a copy of the old content overwrites the current object. Backups and caches detect changes by
@@ -426,11 +428,8 @@ func (c *call) versionToRestore(bucket *ompb.BucketInfo, step *ompb.KeyToRestore
 		version.SetLocks(nil) // the locks of the deleted bucket do not apply in this one
 	}
 
-	if version.Acl != nil && bucket.PublicAccessBlock.GetBlockPublicAcls() {
-		isPublic := func(grant *ompb.Grant) bool {
-			return grant.Uri == identity.AllUsers || grant.Uri == identity.AuthenticatedUsers
-		}
-		version.Acl.Grants = slices.DeleteFunc(version.Acl.Grants, isPublic)
+	if bucket.PublicAccessBlock.GetBlockPublicAcls() || undoplan.IsPublishedAfter(version, step.PrivateSince) {
+		version.Acl = undoplan.WithoutPublicGrants(version.Acl)
 	}
 	return version
 }

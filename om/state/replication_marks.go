@@ -19,16 +19,19 @@ import (
 func (c *call) queueEdit(bucket *ompb.BucketInfo, why cause, applied *edit, wasNewest bool) {
 	for _, target := range c.replicatedTo(bucket) {
 		switch {
-		case why.isFromOtherStore(): // never forwarded, or two stores could send a change back and forth
-			c.countLeftOut(bucket, target, applied)
+		case why == byCopy: // never forwarded, or two stores could send a change back and forth
+			addsVersion := applied.new != nil && !applied.inPlace()
+			if addsVersion && ruleForVersion(target, applied.new) != nil {
+				c.queueCheck(target, applied.new)
+			}
 		case applied.keepsContentAndID(): // only attributes have changed, such as tags or locks
 			c.queueChanged(bucket, target, applied.new)
 		default:
-			if applied.old != nil && !c.overwritesAtTarget(bucket, target, applied) {
+			if applied.old != nil && !c.overwritesAtTarget(bucket, why, target, applied) {
 				c.queueRemoved(bucket, target, applied.old, wasNewest)
 			}
 			if applied.new != nil {
-				c.queueWritten(bucket, target, applied.new)
+				c.queueWritten(bucket, why, target, applied.new)
 			}
 		}
 	}
@@ -36,15 +39,16 @@ func (c *call) queueEdit(bucket *ompb.BucketInfo, why cause, applied *edit, wasN
 
 // overwritesAtTarget reports whether the edit's new version takes the place of its old one at a target, which then
 // needs no removal.
-func (c *call) overwritesAtTarget(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, applied *edit) bool {
+func (c *call) overwritesAtTarget(bucket *ompb.BucketInfo, why cause, target *ompb.ReplicationTarget,
+	applied *edit) bool {
 	if !applied.reusesID() {
 		return false
 	}
 	marksUncovered := c.req.GetRestoreKeys().GetMarksUncovered() && FeatureLevel(c.tx) >= ompb.UncoveredVersionLevel
-	if getsAllVersions(target) || !marksUncovered {
+	if getsAllVersions(target) || !marksUncovered && why != byImport {
 		return true
 	}
-	// An undo can put the null version back below others. A target of current objects never gets that version.
+	// An undo or an import can put the version below others. A target of current objects never gets that version.
 	return c.newest(bucket, applied.new.Key).SameVersion(applied.new)
 }
 
@@ -65,15 +69,14 @@ func (e *edit) reusesID() bool {
 	return versionid.Dashed(e.old.GetVersionId()) == versionid.Dashed(e.new.VersionId)
 }
 
-// countLeftOut updates a replication target's count of the versions that match its rules, but are not sent to it.
-//
-// It is called for edits that have arrived from another store. These are not forwarded on arrival, because two stores
-// could otherwise send a change back and forth forever. A resync does send such versions; see queueScanned.
-func (c *call) countLeftOut(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, incoming *edit) {
-	addsVersion := incoming.new != nil && !incoming.inPlace()
-	if addsVersion && ruleForVersion(target, incoming.new) != nil {
+// queueCheck handles a version that a rule of the target selects, but that has arrived by replication. Only a resync
+// sends such a version. The target may be its sender, or get it from there, so the row only asks whether it has a copy.
+func (c *call) queueCheck(target *ompb.ReplicationTarget, version *ompb.KeyInfo) {
+	if !c.forwardsImports() {
 		target.LeftOut++
-		c.saveModifiedTargets(bucket.Id)
+		c.saveModifiedTargets(target.BucketId)
+	} else if !version.DeleteMarker {
+		c.queueVersion(target, version, &ompb.Unsent{OnlyCheck: true, Scanned: true})
 	}
 }
 
@@ -98,7 +101,7 @@ func ruleForKey(t *ompb.ReplicationTarget, key string) *ompb.ReplicationRule {
 
 // queueWritten queues a newly stored version or delete marker for a replication target, if one of the target's rules
 // asks for it.
-func (c *call) queueWritten(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, version *ompb.KeyInfo) {
+func (c *call) queueWritten(bucket *ompb.BucketInfo, why cause, target *ompb.ReplicationTarget, version *ompb.KeyInfo) {
 	rule := ruleForVersion(target, version)
 	if rule == nil {
 		return
@@ -113,7 +116,10 @@ func (c *call) queueWritten(bucket *ompb.BucketInfo, target *ompb.ReplicationTar
 		return
 	}
 
-	entry := &ompb.Unsent{Written: true}
+	// An import chooses the id of its version. The sender must compare first, or a stolen key could replace the genuine
+	// version that the target has under that id.
+	mayHaveForgedID := why == byImport && getsAllVersions(target)
+	entry := &ompb.Unsent{Written: !mayHaveForgedID}
 	if version.DeleteMarker && !getsAllVersions(target) {
 		// The target cannot store a delete marker. With both flags set, the sender mirrors the key as it is by then: it
 		// uploads the current object, or deletes the target's object if there is none.
@@ -133,8 +139,9 @@ func (c *call) queueChanged(bucket *ompb.BucketInfo, target *ompb.ReplicationTar
 	if rule == nil {
 		return
 	}
-	// Changes to a version that came from another store are sent only if the rule asks for them.
-	if version.Imported && !rule.ReplicaChanges {
+	// Changes to a version that has arrived by replication are sent only if the rule asks for them.
+	isReplica := arrivedByReplication(version) || version.Imported && !c.forwardsImports()
+	if isReplica && !rule.ReplicaChanges {
 		return
 	}
 	targetGetsVersion := getsAllVersions(target) || isCurrent(version)
@@ -318,7 +325,7 @@ func (c *call) queueScanned(target *ompb.ReplicationTarget, version *ompb.KeyInf
 	// A version that replication has brought here may be a stale copy from this very target. It is sent only if the
 	// user has asked for a full resync.
 	if arrivedByReplication(version) && !target.Resyncing {
-		target.LeftOut++
+		c.queueCheck(target, version)
 		return
 	}
 

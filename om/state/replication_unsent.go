@@ -55,9 +55,17 @@ func (c *call) isQueued(target *ompb.ReplicationTarget, key, versionID string) b
 // (delta is -1). There are two sets of counters: the totals in target, which the caller must store, and those for the
 // entry's version, which are stored here.
 func (c *call) countUnsent(target *ompb.ReplicationTarget, entry *ompb.Unsent, delta int) {
-	queued, failed := c.unsentCount(target, entry.Key, entry.VersionId)
-
 	// As an unsigned number, -1 wraps around, so adding it subtracts 1.
+	if entry.OnlyCheck { // there is nothing to send, so lifecycle rules and deletions need not wait for the entry
+		target.Waiting += uint64(delta)
+		if entry.Error != "" {
+			target.Failed += uint64(delta)
+			target.Awaited += uint64(delta)
+		}
+		return
+	}
+
+	queued, failed := c.unsentCount(target, entry.Key, entry.VersionId)
 	queued += uint32(delta)
 	target.Waiting += uint64(delta)
 	if entry.Error != "" {
@@ -138,8 +146,10 @@ func (c *call) recordSendResult(target *ompb.ReplicationTarget, result *ompb.Fin
 		c.putUnsent(target, entry)
 		return
 	}
-	target.Sent++
-	target.SentBytes += result.Bytes
+	if !entry.OnlyCheck {
+		target.Sent++
+		target.SentBytes += result.Bytes
+	}
 }
 
 // listUnsent returns a replication target with one page of its queue: the entries that could not be sent if r.Failed is

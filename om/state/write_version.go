@@ -66,11 +66,11 @@ func (c *call) writeVersion(bucket *ompb.BucketInfo, w write) (*ompb.Response, e
 }
 
 // causeOfWrite returns the cause under which a write is recorded. The cause decides about replication: a client's write
-// is forwarded to the bucket's targets, whereas a version received from another store is not.
+// is forwarded to the bucket's targets, whereas a version that another store replicates to this one is not.
 func (c *call) causeOfWrite(w write) cause {
 	why := c.cause()
 	hasOriginalDate := w.original.modifiedNs != 0
-	if why.isFromOtherStore() && !hasOriginalDate {
+	if why.keepsDates && !hasOriginalDate {
 		// Without its original date, the version is dated now and becomes the newest, just like a client's own write.
 		return byClient
 	}
@@ -149,8 +149,8 @@ func (c *call) adaptEditToCopy(bucket *ompb.BucketInfo, addition edit, w write) 
 func (c *call) checkMayKeepID(bucket *ompb.BucketInfo, w write, replaced *ompb.KeyInfo) error {
 	id := w.original.id
 
-	// A copy that has its original date is not forwarded to replication targets, but an undated copy is (see
-	// causeOfWrite). If an undated copy kept its id, it would overwrite the version with that id at the targets.
+	// An undated copy is forwarded to replication targets like a client's write (see causeOfWrite). If it kept its id,
+	// it would overwrite the version with that id at the targets.
 	hasIDButNoDate := id != nullVersion && w.original.modifiedNs == 0
 	if hasIDButNoDate && c.replicatesVersions(bucket) {
 		return ozerr.New(ozerr.InvalidRequest, "in a replicated bucket, a copy with an id needs a date too")

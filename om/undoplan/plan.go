@@ -41,6 +41,7 @@ type Undo struct {
 	NamedUser     string // only this user's changes; "": those of all users
 
 	ToSnapshot      bool   // FromIndex is that of a snapshot, so even files that were still empty come back
+	KeepsPrivate    bool   // versions that were made public after FromIndex return without their public grants
 	WorkFiles       bool   // work files come back too, see work_files.go
 	DeletedBucketID uint64 // the past is that of this deleted bucket; 0: of the bucket itself
 	DeletedBy       string // who has deleted the bucket that is being restored

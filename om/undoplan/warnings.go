@@ -1,7 +1,6 @@
 package undoplan
 
 import (
-	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -64,8 +63,12 @@ func (p *planner) warnOfChangedTagsOrACL(step *ompb.UndoStep) {
 	}
 
 	// Restoring a version with a changed ACL may publish an object that used to be private.
-	restoresRelabelled := stepHasRelabelled && !step.Restore.Delete
-	if restoresRelabelled && IsPublicACL(step.Version.GetAcl()) {
+	if step == nil || step.Restore.Delete || !IsPublishedAfter(step.Version, p.FromIndex) {
+		return
+	}
+	if p.KeepsPrivate {
+		p.warn(undowarning.RestoredPrivate)
+	} else {
 		p.warn(undowarning.RestoredWithPublicACL)
 	}
 }
@@ -97,16 +100,6 @@ func (p *planner) endsUncovered(current *ompb.UndoStep) bool {
 		return p.staysUncovered()
 	}
 	return p.revivesDeletedObject(current)
-}
-
-// IsPublicACL reports whether an ACL, which may be nil, grants something to everybody or to all signed callers.
-func IsPublicACL(acl *ompb.ACL) bool {
-	for _, grant := range acl.GetGrants() {
-		if grant.GetUri() == identity.AllUsers || grant.GetUri() == identity.AuthenticatedUsers {
-			return true
-		}
-	}
-	return false
 }
 
 // revivesDeletedObject reports whether a step, in an undo of one user's changes, brings back an object that was already

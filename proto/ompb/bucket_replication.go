@@ -36,3 +36,12 @@ func (x *ReplicationTarget) UncheckedWarning() string {
 	return `the replica is not checked since a restore or an undo, and may lack objects: "ozone replicate resync ` +
 		x.SourceBucket + `" sends them, also those that were deleted there on purpose`
 }
+
+// LeftOutWarning is like UncheckedWarning, for the versions that om has only counted.
+func (x *ReplicationTarget) LeftOutWarning() string {
+	if x.GetLeftOut() == 0 {
+		return ""
+	}
+	return `the replica may lack objects that were imported or replicated to this store before an upgrade was ` +
+		`finalized: "ozone replicate resync ` + x.SourceBucket + `" sends them`
+}

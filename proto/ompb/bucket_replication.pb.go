@@ -80,12 +80,13 @@ type ReplicationTarget struct {
 	Removed      bool                   `protobuf:"varint,7,opt,name=removed,proto3" json:"removed,omitempty"` // it goes when its rows have been dropped
 	Waiting      uint64                 `protobuf:"varint,8,opt,name=waiting,proto3" json:"waiting,omitempty"` // rows, with the failed ones
 	Failed       uint64                 `protobuf:"varint,9,opt,name=failed,proto3" json:"failed,omitempty"`
-	Sent         uint64                 `protobuf:"varint,10,opt,name=sent,proto3" json:"sent,omitempty"` // rows and bytes since the last scan began
+	Awaited      uint64                 `protobuf:"varint,22,opt,name=awaited,proto3" json:"awaited,omitempty"` // those of the failed rows that are only_check
+	Sent         uint64                 `protobuf:"varint,10,opt,name=sent,proto3" json:"sent,omitempty"`       // rows and bytes since the last scan began
 	SentBytes    uint64                 `protobuf:"varint,11,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`
 	Scan         *ScanPosition          `protobuf:"bytes,12,opt,name=scan,proto3" json:"scan,omitempty"` // set while existing versions are being marked
 	ScanBeganNs  int64                  `protobuf:"varint,13,opt,name=scan_began_ns,json=scanBeganNs,proto3" json:"scan_began_ns,omitempty"`
 	ScanEndedNs  int64                  `protobuf:"varint,14,opt,name=scan_ended_ns,json=scanEndedNs,proto3" json:"scan_ended_ns,omitempty"`
-	LeftOut      uint64                 `protobuf:"varint,19,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // copies from other stores that were not marked, by the last scan or since
+	LeftOut      uint64                 `protobuf:"varint,19,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // copies from other stores that got no row, below feature level 6; a scan resets it
 	Resyncing    bool                   `protobuf:"varint,18,opt,name=resyncing,proto3" json:"resyncing,omitempty"`            // the scan also marks versions that have arrived by replication
 	// The raft index of a restore or recovery that no resync has followed. The target may lack what is older, because
 	// the changes that were lost may have deleted it there. Or that of an undo which has brought back a rule that does
@@ -189,6 +190,13 @@ func (x *ReplicationTarget) GetWaiting() uint64 {
 func (x *ReplicationTarget) GetFailed() uint64 {
 	if x != nil {
 		return x.Failed
+	}
+	return 0
+}
+
+func (x *ReplicationTarget) GetAwaited() uint64 {
+	if x != nil {
+		return x.Awaited
 	}
 	return 0
 }
@@ -580,10 +588,11 @@ type Unsent struct {
 	Written       bool                   `protobuf:"varint,4,opt,name=written,proto3" json:"written,omitempty"`                     // the content is new. Otherwise the target may have it
 	Removed       bool                   `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`                     // if it is gone here, it is to be deleted there
 	TimeNs        int64                  `protobuf:"varint,6,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`
-	DateNs        int64                  `protobuf:"varint,7,opt,name=date_ns,json=dateNs,proto3" json:"date_ns,omitempty"` // replaces the date of the version, so that the target sorts it in the same place; 0: no
-	Error         string                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`                  // set: the row is among the failed ones
-	Scanned       bool                   `protobuf:"varint,9,opt,name=scanned,proto3" json:"scanned,omitempty"`             // a scan has added the row, so what the target has may be newer
-	Resync        bool                   `protobuf:"varint,10,opt,name=resync,proto3" json:"resync,omitempty"`              // that scan was a resync, so the copy at the target is downloaded and checked
+	DateNs        int64                  `protobuf:"varint,7,opt,name=date_ns,json=dateNs,proto3" json:"date_ns,omitempty"`           // replaces the date of the version, so that the target sorts it in the same place; 0: no
+	Error         string                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`                            // set: the row is among the failed ones
+	Scanned       bool                   `protobuf:"varint,9,opt,name=scanned,proto3" json:"scanned,omitempty"`                       // a scan has added the row, so what the target has may be newer
+	Resync        bool                   `protobuf:"varint,10,opt,name=resync,proto3" json:"resync,omitempty"`                        // that scan was a resync, so the copy at the target is downloaded and checked
+	OnlyCheck     bool                   `protobuf:"varint,11,opt,name=only_check,json=onlyCheck,proto3" json:"only_check,omitempty"` // the version has arrived by replication: it is not sent, and the row stays until the target has it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -684,6 +693,13 @@ func (x *Unsent) GetScanned() bool {
 func (x *Unsent) GetResync() bool {
 	if x != nil {
 		return x.Resync
+	}
+	return false
+}
+
+func (x *Unsent) GetOnlyCheck() bool {
+	if x != nil {
+		return x.OnlyCheck
 	}
 	return false
 }
@@ -944,7 +960,7 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\n" +
 	"\x1dompb/bucket_replication.proto\x12\bozone.om\"K\n" +
 	"\x12ReplicationTargets\x125\n" +
-	"\atargets\x18\x01 \x03(\v2\x1b.ozone.om.ReplicationTargetR\atargets\"\xb0\x05\n" +
+	"\atargets\x18\x01 \x03(\v2\x1b.ozone.om.ReplicationTargetR\atargets\"\xca\x05\n" +
 	"\x11ReplicationTarget\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
@@ -954,7 +970,8 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\x05rules\x18\x06 \x03(\v2\x19.ozone.om.ReplicationRuleR\x05rules\x12\x18\n" +
 	"\aremoved\x18\a \x01(\bR\aremoved\x12\x18\n" +
 	"\awaiting\x18\b \x01(\x04R\awaiting\x12\x16\n" +
-	"\x06failed\x18\t \x01(\x04R\x06failed\x12\x12\n" +
+	"\x06failed\x18\t \x01(\x04R\x06failed\x12\x18\n" +
+	"\aawaited\x18\x16 \x01(\x04R\aawaited\x12\x12\n" +
 	"\x04sent\x18\n" +
 	" \x01(\x04R\x04sent\x12\x1d\n" +
 	"\n" +
@@ -999,7 +1016,7 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x19\n" +
 	"\border_ns\x18\x02 \x01(\x03R\aorderNs\x12\x16\n" +
 	"\x06serial\x18\x03 \x01(\x04R\x06serial\x12\x17\n" +
-	"\adate_ns\x18\x04 \x01(\x03R\x06dateNs\"\x83\x02\n" +
+	"\adate_ns\x18\x04 \x01(\x03R\x06dateNs\"\xa2\x02\n" +
 	"\x06Unsent\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\fR\bposition\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1d\n" +
@@ -1012,7 +1029,9 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\x05error\x18\b \x01(\tR\x05error\x12\x18\n" +
 	"\ascanned\x18\t \x01(\bR\ascanned\x12\x16\n" +
 	"\x06resync\x18\n" +
-	" \x01(\bR\x06resync\"\x85\x01\n" +
+	" \x01(\bR\x06resync\x12\x1d\n" +
+	"\n" +
+	"only_check\x18\v \x01(\bR\tonlyCheck\"\x85\x01\n" +
 	"\n" +
 	"ListUnsent\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12\x16\n" +

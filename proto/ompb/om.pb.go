@@ -322,9 +322,8 @@ type Request struct {
 	// The permanent access key that has signed the request of S3, or has begun its session; "": none.
 	AccessKey     string `protobuf:"bytes,810,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
 	UndoesSetting bool   `protobuf:"varint,811,opt,name=undoes_setting,json=undoesSetting,proto3" json:"undoes_setting,omitempty"` // the request is part of UndoSettings, or of a revocation
-	// The change was copied from another store, so it is not replicated.
-	Replica    bool `protobuf:"varint,205,opt,name=replica,proto3" json:"replica,omitempty"`
-	Replicated bool `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"` // that was by replication, and not by an import
+	Replica       bool   `protobuf:"varint,205,opt,name=replica,proto3" json:"replica,omitempty"`                                  // the change was copied from another store
+	Replicated    bool   `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"`                            // that was by replication and not by an import, so the change is not replicated in turn
 	// What the sender's decision to make this change depends on. Unless all of it still holds, nothing is changed, and
 	// the error is PREMISE_FAILED.
 	Premises []*Premise `protobuf:"bytes,1920,rep,name=premises,proto3" json:"premises,omitempty"`
@@ -3901,19 +3900,20 @@ type CreateBucket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Both are required. The bucket also gets the S3 name `bucket`. For an S3 request (s3=true), this
 	// name must be free. Otherwise, the bucket gets it only if it is free and valid in S3.
-	Volume          string            `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
-	Bucket          string            `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Owner           string            `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`                                            // "": the request's user
-	S3              bool              `protobuf:"varint,4,opt,name=s3,proto3" json:"s3,omitempty"`                                                 // create the volume when missing; names follow S3's rules
-	Replication     string            `protobuf:"bytes,5,opt,name=replication,proto3" json:"replication,omitempty"`                                // "": the server's default; "ONE", "THREE"
-	Location        string            `protobuf:"bytes,6,opt,name=location,proto3" json:"location,omitempty"`                                      // LocationConstraint as given
-	ObjectLock      bool              `protobuf:"varint,7,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`               // create the bucket with object lock, which enables versioning
-	Acl             *ACL              `protobuf:"bytes,8,opt,name=acl,proto3" json:"acl,omitempty"`                                                // unset: private
-	ObjectOwnership string            `protobuf:"bytes,9,opt,name=object_ownership,json=objectOwnership,proto3" json:"object_ownership,omitempty"` // as in BucketInfo
-	Documents       []*BucketDocument `protobuf:"bytes,10,rep,name=documents,proto3" json:"documents,omitempty"`                                   // documents of the new bucket
-	Scheme          string            `protobuf:"bytes,200,opt,name=scheme,proto3" json:"scheme,omitempty"`                                        // as in BucketInfo
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	Volume           string            `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Bucket           string            `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Owner            string            `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`                                                   // "": the request's user
+	S3               bool              `protobuf:"varint,4,opt,name=s3,proto3" json:"s3,omitempty"`                                                        // create the volume when missing; names follow S3's rules
+	Replication      string            `protobuf:"bytes,5,opt,name=replication,proto3" json:"replication,omitempty"`                                       // "": the server's default; "ONE", "THREE"
+	Location         string            `protobuf:"bytes,6,opt,name=location,proto3" json:"location,omitempty"`                                             // LocationConstraint as given
+	ObjectLock       bool              `protobuf:"varint,7,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`                      // create the bucket with object lock, which enables versioning
+	Acl              *ACL              `protobuf:"bytes,8,opt,name=acl,proto3" json:"acl,omitempty"`                                                       // unset: private
+	ObjectOwnership  string            `protobuf:"bytes,9,opt,name=object_ownership,json=objectOwnership,proto3" json:"object_ownership,omitempty"`        // as in BucketInfo
+	Documents        []*BucketDocument `protobuf:"bytes,10,rep,name=documents,proto3" json:"documents,omitempty"`                                          // documents of the new bucket
+	Scheme           string            `protobuf:"bytes,200,opt,name=scheme,proto3" json:"scheme,omitempty"`                                               // as in BucketInfo
+	IgnorePublicAcls bool              `protobuf:"varint,11,opt,name=ignore_public_acls,json=ignorePublicAcls,proto3" json:"ignore_public_acls,omitempty"` // as in PublicAccessBlock; the leader sets it in secure mode
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CreateBucket) Reset() {
@@ -4021,6 +4021,13 @@ func (x *CreateBucket) GetScheme() string {
 		return x.Scheme
 	}
 	return ""
+}
+
+func (x *CreateBucket) GetIgnorePublicAcls() bool {
+	if x != nil {
+		return x.IgnorePublicAcls
+	}
+	return false
 }
 
 type DeleteBucket struct {
@@ -6672,21 +6679,23 @@ type KeyInfo struct {
 	Origin uint64 `protobuf:"varint,25,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Age: the raft index and the time at which om received its first bytes. A rename, an undo, a fork and a copy onto
 	// itself keep them.
-	WrittenIndex    uint64         `protobuf:"varint,26,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
-	WrittenNs       int64          `protobuf:"fixed64,27,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`
-	AddedIndex      uint64         `protobuf:"varint,28,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"`                // raft index at which the bucket got this version
-	Generation      uint64         `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                  // for conditions: added_index, or the raft index of the last append
-	CurrentSince    uint64         `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`          // raft index at which it last became the current version, or else added_index
-	RelabelledIndex uint64         `protobuf:"varint,40,opt,name=relabelled_index,json=relabelledIndex,proto3" json:"relabelled_index,omitempty"` // raft index of the last change of its tags or its ACL; 0: there was none
-	Writer          string         `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                           // the actor (see Request) who made it current; "": the owner
-	ByUndo          bool           `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                            // an undo made it current
-	AddedBy         string         `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who first added it to its key; "": the writer
-	FormerId        string         `protobuf:"bytes,41,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`                       // the id that another version had taken when an undo put this one back
-	MetadataBytes   uint64         `protobuf:"varint,44,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"`       // what the version has added to Usage.metadata_bytes
-	LockChanges     []*LockChange  `protobuf:"bytes,810,rep,name=lock_changes,json=lockChanges,proto3" json:"lock_changes,omitempty"`             // that have led to its retention and its legal hold, the oldest first
-	LabelChanges    []*LabelChange `protobuf:"bytes,1610,rep,name=label_changes,json=labelChanges,proto3" json:"label_changes,omitempty"`         // the latest changes of its ACL and its tags, the oldest first
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	WrittenIndex    uint64 `protobuf:"varint,26,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
+	WrittenNs       int64  `protobuf:"fixed64,27,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`
+	AddedIndex      uint64 `protobuf:"varint,28,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"`                // raft index at which the bucket got this version
+	Generation      uint64 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                  // for conditions: added_index, or the raft index of the last append
+	CurrentSince    uint64 `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`          // raft index at which it last became the current version, or else added_index
+	RelabelledIndex uint64 `protobuf:"varint,40,opt,name=relabelled_index,json=relabelledIndex,proto3" json:"relabelled_index,omitempty"` // raft index of the last change of its tags or its ACL; 0: there was none
+	// No public grant was added to its ACL after this raft index. 0: relabelled_index says that.
+	PublishedIndex uint64         `protobuf:"varint,45,opt,name=published_index,json=publishedIndex,proto3" json:"published_index,omitempty"`
+	Writer         string         `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                     // the actor (see Request) who made it current; "": the owner
+	ByUndo         bool           `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                      // an undo made it current
+	AddedBy        string         `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                    // the actor who first added it to its key; "": the writer
+	FormerId       string         `protobuf:"bytes,41,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`                 // the id that another version had taken when an undo put this one back
+	MetadataBytes  uint64         `protobuf:"varint,44,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"` // what the version has added to Usage.metadata_bytes
+	LockChanges    []*LockChange  `protobuf:"bytes,810,rep,name=lock_changes,json=lockChanges,proto3" json:"lock_changes,omitempty"`       // that have led to its retention and its legal hold, the oldest first
+	LabelChanges   []*LabelChange `protobuf:"bytes,1610,rep,name=label_changes,json=labelChanges,proto3" json:"label_changes,omitempty"`   // the latest changes of its ACL and its tags, the oldest first
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *KeyInfo) Reset() {
@@ -6946,6 +6955,13 @@ func (x *KeyInfo) GetCurrentSince() uint64 {
 func (x *KeyInfo) GetRelabelledIndex() uint64 {
 	if x != nil {
 		return x.RelabelledIndex
+	}
+	return 0
+}
+
+func (x *KeyInfo) GetPublishedIndex() uint64 {
+	if x != nil {
+		return x.PublishedIndex
 	}
 	return 0
 }
@@ -18862,8 +18878,10 @@ type KeyToRestore struct {
 	CopyOrder      []byte                 `protobuf:"bytes,7,opt,name=copy_order,json=copyOrder,proto3" json:"copy_order,omitempty"`           // with delete: the order of a copy from another store to remove; unless noncurrent, a delete marker replaces it
 	OnlyContent    bool                   `protobuf:"varint,8,opt,name=only_content,json=onlyContent,proto3" json:"only_content,omitempty"`    // a new version gets the content, and the past version itself returns in a later step
 	Resend         bool                   `protobuf:"varint,9,opt,name=resend,proto3" json:"resend,omitempty"`                                 // with delete: only send the removal of the past version to the targets of replication
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The version returns without its public grants if it has got one after this raft index. 0: it keeps them.
+	PrivateSince  uint64 `protobuf:"varint,10,opt,name=private_since,json=privateSince,proto3" json:"private_since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyToRestore) Reset() {
@@ -18971,6 +18989,13 @@ func (x *KeyToRestore) GetResend() bool {
 		return x.Resend
 	}
 	return false
+}
+
+func (x *KeyToRestore) GetPrivateSince() uint64 {
+	if x != nil {
+		return x.PrivateSince
+	}
+	return 0
 }
 
 // RestoreKeys makes past versions current again, with their metadata, owners, ACLs, locks and
@@ -19394,7 +19419,8 @@ func (x *ListDeletedBuckets) GetLimit() uint32 {
 type UndeleteBucket struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // "": the name that it had
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`     // "": the name that it had
+	Policy        *BucketDocument        `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"` // replaces the bucket's policy; the leader sets it for a new name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19441,6 +19467,13 @@ func (x *UndeleteBucket) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *UndeleteBucket) GetPolicy() *BucketDocument {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
 }
 
 // CreateSnapshot gives a name to a state of a bucket, which then stays until the snapshot is deleted.
@@ -23612,7 +23645,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated\";\n" +
 	"\tBucketRef\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
-	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\xe0\x02\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\x94\x03\n" +
 	"\fCreateBucket\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x14\n" +
@@ -23626,7 +23659,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10object_ownership\x18\t \x01(\tR\x0fobjectOwnership\x126\n" +
 	"\tdocuments\x18\n" +
 	" \x03(\v2\x18.ozone.om.BucketDocumentR\tdocuments\x12\x17\n" +
-	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\"\\\n" +
+	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\x122\n" +
+	"\x12ignore_public_acls\x18\v \x01(\bB\x04\x88\xb5\x18\x06R\x10ignorePublicAcls\"\\\n" +
 	"\fDeleteBucket\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\"o\n" +
@@ -23875,8 +23909,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12!\n" +
 	"\fforeign_etag\x18\x06 \x01(\bR\vforeignEtag\x12/\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xf0\n" +
-	"\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\x99\v\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -23923,7 +23956,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"generation\x18\f \x01(\x04R\n" +
 	"generation\x12#\n" +
 	"\rcurrent_since\x18\x1d \x01(\x04R\fcurrentSince\x12)\n" +
-	"\x10relabelled_index\x18( \x01(\x04R\x0frelabelledIndex\x12\x16\n" +
+	"\x10relabelled_index\x18( \x01(\x04R\x0frelabelledIndex\x12'\n" +
+	"\x0fpublished_index\x18- \x01(\x04R\x0epublishedIndex\x12\x16\n" +
 	"\x06writer\x18\x1e \x01(\tR\x06writer\x12\x17\n" +
 	"\aby_undo\x18\x1f \x01(\bR\x06byUndo\x12\x19\n" +
 	"\badded_by\x18  \x01(\tR\aaddedBy\x12\x1b\n" +
@@ -25095,7 +25129,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"removed_by\x18\x05 \x01(\tR\tremovedBy\x12.\n" +
 	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\x124\n" +
-	"\totherwise\x18\a \x01(\v2\x16.ozone.om.KeyToRestoreR\totherwiseJ\x04\b\x06\x10\a\"\xe1\x02\n" +
+	"\totherwise\x18\a \x01(\v2\x16.ozone.om.KeyToRestoreR\totherwiseJ\x04\b\x06\x10\a\"\x8c\x03\n" +
 	"\fKeyToRestore\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12#\n" +
 	"\rremoved_index\x18\x02 \x01(\x04R\fremovedIndex\x12'\n" +
@@ -25111,7 +25145,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"copy_order\x18\a \x01(\fR\tcopyOrder\x12!\n" +
 	"\fonly_content\x18\b \x01(\bR\vonlyContent\x12\x16\n" +
-	"\x06resend\x18\t \x01(\bR\x06resend\"\xdd\x01\n" +
+	"\x06resend\x18\t \x01(\bR\x06resend\x12)\n" +
+	"\rprivate_since\x18\n" +
+	" \x01(\x04B\x04\x88\xb5\x18\x06R\fprivateSince\"\xdd\x01\n" +
 	"\vRestoreKeys\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12*\n" +
@@ -25145,10 +25181,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x19\n" +
 	"\bafter_id\x18\x04 \x01(\x04R\aafterId\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\"4\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\"l\n" +
 	"\x0eUndeleteBucket\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\xac\x01\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x126\n" +
+	"\x06policy\x18\x03 \x01(\v2\x18.ozone.om.BucketDocumentB\x04\x88\xb5\x18\x06R\x06policy\"\xac\x01\n" +
 	"\x0eCreateSnapshot\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x12\n" +
@@ -26243,80 +26280,81 @@ var file_ompb_om_proto_depIdxs = []int32{
 	194, // 422: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
 	284, // 423: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
 	14,  // 424: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 425: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	182, // 426: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 427: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 428: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 429: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 430: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	207, // 431: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	218, // 432: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
-	14,  // 433: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	182, // 434: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	182, // 435: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	211, // 436: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	47,  // 437: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	47,  // 438: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 439: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	182, // 440: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 441: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	213, // 442: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	213, // 443: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	30,  // 444: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	24,  // 445: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	246, // 446: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	291, // 447: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	218, // 448: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	219, // 449: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	227, // 450: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
-	14,  // 451: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	182, // 452: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	182, // 453: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	263, // 454: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	264, // 455: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	218, // 456: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	49,  // 457: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 458: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	265, // 459: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 460: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	266, // 461: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	171, // 462: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
-	171, // 463: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
-	220, // 464: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
-	28,  // 465: ozone.om.Labels.acl:type_name -> ozone.om.ACL
-	267, // 466: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
-	218, // 467: ozone.om.LabelChange.by:type_name -> ozone.om.Author
-	230, // 468: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
-	14,  // 469: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
-	232, // 470: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
-	236, // 471: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
-	237, // 472: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	219, // 473: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
-	219, // 474: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
-	235, // 475: ozone.om.OpenVersion.acl:type_name -> ozone.om.ChangedValue
-	235, // 476: ozone.om.OpenVersion.tag_set:type_name -> ozone.om.ChangedValue
-	14,  // 477: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	208, // 478: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 479: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	241, // 480: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	241, // 481: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	305, // 482: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	55,  // 483: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	55,  // 484: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	111, // 485: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	107, // 486: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	284, // 487: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	218, // 488: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	223, // 489: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	223, // 490: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	306, // 491: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	306, // 492: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 493: ozone.om.operation:type_name -> ozone.om.Operation
-	494, // [494:494] is the sub-list for method output_type
-	494, // [494:494] is the sub-list for method input_type
-	493, // [493:494] is the sub-list for extension type_name
-	491, // [491:493] is the sub-list for extension extendee
-	0,   // [0:491] is the sub-list for field type_name
+	37,  // 425: ozone.om.UndeleteBucket.policy:type_name -> ozone.om.BucketDocument
+	14,  // 426: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	182, // 427: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 428: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 429: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 430: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 431: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	207, // 432: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	218, // 433: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 434: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	182, // 435: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	182, // 436: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	211, // 437: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	47,  // 438: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	47,  // 439: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 440: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	182, // 441: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 442: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	213, // 443: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	213, // 444: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	30,  // 445: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	24,  // 446: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	246, // 447: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	291, // 448: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	218, // 449: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	219, // 450: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	227, // 451: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 452: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	182, // 453: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	182, // 454: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	263, // 455: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	264, // 456: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	218, // 457: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	49,  // 458: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 459: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	265, // 460: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 461: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	266, // 462: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	171, // 463: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	171, // 464: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	220, // 465: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	28,  // 466: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	267, // 467: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	218, // 468: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	230, // 469: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 470: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	232, // 471: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	236, // 472: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
+	237, // 473: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	219, // 474: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
+	219, // 475: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
+	235, // 476: ozone.om.OpenVersion.acl:type_name -> ozone.om.ChangedValue
+	235, // 477: ozone.om.OpenVersion.tag_set:type_name -> ozone.om.ChangedValue
+	14,  // 478: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	208, // 479: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 480: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	241, // 481: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	241, // 482: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	305, // 483: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	55,  // 484: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	55,  // 485: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	111, // 486: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	107, // 487: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	284, // 488: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	218, // 489: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	223, // 490: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	223, // 491: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	306, // 492: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	306, // 493: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 494: ozone.om.operation:type_name -> ozone.om.Operation
+	495, // [495:495] is the sub-list for method output_type
+	495, // [495:495] is the sub-list for method input_type
+	494, // [494:495] is the sub-list for extension type_name
+	492, // [492:494] is the sub-list for extension extendee
+	0,   // [0:492] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }

@@ -140,7 +140,8 @@ func (s *Service) hasSetting(b client.Bucket, setting bucketsetting.Setting) boo
 	case bucketsetting.ObjectLock:
 		return b.ObjectLock != nil
 	case bucketsetting.PublicAccessBlock:
-		return b.PublicAccessBlock != nil
+		block := b.PublicAccessBlock
+		return block != nil && *block != client.PublicAccessBlock{IgnorePublicACLs: true}
 	case bucketsetting.Encryption:
 		return b.Encryption != nil
 	case bucketsetting.Ownership:

@@ -30,6 +30,25 @@ const (
 	errVersionIDConflict = refusal("the target has other content with the id of this version")
 )
 
+// errNotForwarded is the error of a version that has arrived by replication, for as long as a target lacks it.
+const errNotForwarded = refusal(`another store has replicated it to this one, so only "ozone replicate resync" sends it`)
+
+// checkTargetHasCopy returns errNotForwarded if a resync would send the version.
+func (v *version) checkTargetHasCopy(ctx context.Context) error {
+	remote, err := v.targetClient.Head(ctx, v.Version)
+	switch {
+	case s3client.Status(err) == http.StatusNotFound:
+		return errNotForwarded
+	case err != nil || v.isCopy(remote):
+		return err
+	case v.HasID():
+		return errVersionIDConflict
+	case v.mayBeOlderThan(remote): // the sender has replaced the object since
+		return nil
+	}
+	return errNotForwarded
+}
+
 // mismatchError chooses the error to report when remote differs from this version. remote is what the target has under
 // the same key and version id. The error advises a resync only if a resync would overwrite remote.
 func (v *version) mismatchError(remote s3client.Version) error {

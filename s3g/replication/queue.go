@@ -181,7 +181,7 @@ func endOfList(samplePosition []byte) []byte {
 // walk through om's whole list of failed changes, and then pause for retryEvery.
 func (q *queue) retryFailed(ctx context.Context) (int, error) {
 	target := q.target.Load()
-	if nothingHasFailed := target.Failed == 0; nothingHasFailed {
+	if nothingHasFailed := target.Failed+target.Awaited == 0; nothingHasFailed {
 		q.nextRetry = time.Now().Add(retryEvery) // so that a new failure waits a whole interval for its retry
 		return 0, nil
 	}
@@ -286,6 +286,7 @@ func merge(rows []client.Unsent) client.Unsent {
 		all.Removed = all.Removed || row.Removed
 		// Scanned means that only a scan has found the version, unchanged. One real change makes that untrue.
 		all.Scanned = all.Scanned && row.Scanned
+		all.OnlyCheck = all.OnlyCheck && row.OnlyCheck
 		all.Resync = all.Resync || row.Resync
 		// A change can override the date that the copy gets. The latest such change wins.
 		if !row.Date.IsZero() {

@@ -118,8 +118,15 @@ func TestTwoDirections(t *testing.T) {
 			b.settle(0)
 			a.write("", versions)
 			a.settle(0)
-			if back := b.target(); back.Sent+back.Waiting > 0 {
-				t.Fatalf("copies sent back = %v, want 0", back.Sent+back.Waiting)
+			b.settle(0)
+			if back := b.target(); back.Sent > 0 {
+				t.Fatalf("copies sent back = %v, want 0", back.Sent)
+			}
+			for row, err := range replication.Backlog(t.Context(), standalone.ClientOf(b.store), b.target(), false) {
+				check(t, err)
+				if row.Key != "deleted" && row.Key != "to rename" { // b may have asked before these deletions arrived
+					t.Errorf("%q counts as missing at its own sender: %s", row.Key, row.Error)
+				}
 			}
 			if got := b.status("plain"); got != "REPLICA" {
 				t.Fatalf("status of the copy = %q, want REPLICA", got)
@@ -128,8 +135,9 @@ func TestTwoDirections(t *testing.T) {
 			b.change("", versions)
 			b.settle(0)
 			wantEqual(a, b, versions)
-			if forth := a.target(); forth.Sent+forth.Waiting != sent {
-				t.Errorf("%d changes of copies were sent back", forth.Sent+forth.Waiting-sent)
+			a.settle(0)
+			if forth := a.target(); forth.Sent != sent {
+				t.Errorf("%d changes of copies were sent back", forth.Sent-sent)
 			}
 		})
 	}
@@ -556,12 +564,42 @@ func TestThirdSiteIsNotUpToDateWithoutReplicas(t *testing.T) {
 	a.replicateTo(b.url)
 	a.put("key", "content")
 	a.settle(0)
-	got := replication.Summary(b.target())
-	if strings.Contains(got, "up to date") {
-		t.Errorf("summary = %q, want it not to contain %q", got, "up to date")
+	b.settle(0)
+	noticed := time.Now()
+	if got, want := replication.Summary(b.target()), "it lacks 1 version"; !strings.Contains(got, want) {
+		t.Errorf("summary = %q, want it to contain %q", got, want)
 	}
-	if !strings.Contains(got, "not forwarded") {
-		t.Errorf("summary = %q, want it to contain %q", got, "not forwarded")
+	time.Sleep(100 * time.Millisecond) // so that "complete until now" would differ from the time of the write
+	job := must(standalone.ClientOf(b.store).Status(t.Context()))(t).Jobs[0]
+	if job.Complete.After(noticed.Add(50*time.Millisecond)) || job.Waiting != 1 || job.Failed != 0 {
+		t.Errorf("status = %q, want 1 waiting, and complete only up to that version", job.Summary())
+	}
+	if got := c.versions(""); len(got) > 0 {
+		t.Errorf("the third site has %v without a resync, want nothing", got)
+	}
+
+	check(t, standalone.ClientOf(b.store).ResyncTarget(t.Context(), client.S3Bucket(bucket), b.target().ID))
+	b.settle(0)
+	wantEqual(b, c, true)
+}
+
+func TestImportedObjectsAreReplicated(t *testing.T) {
+	t.Parallel()
+	for _, versions := range []bool{false, true} {
+		source, here, target := ozone(t).create(versions), ozone(t).create(versions), ozone(t).create(versions)
+		source.put("key", "first")
+		id := source.put("key", "second")
+		source.put("gone", "content")
+		source.remove("gone", "")
+		here.replicateTo(target.url)
+		here.settle(0)
+		here.importFrom(source)
+		here.settle(0)
+		wantEqual(source, target, versions)
+
+		here.tag("key", id, map[string]string{"a": "b"})
+		here.settle(0)
+		wantEqual(here, target, versions)
 	}
 }
 
@@ -584,8 +622,10 @@ func TestSecondDirectionSendsNoReplicas(t *testing.T) {
 	a.put("seeded", "newer")
 	b.replicateTo(a.url)
 	b.settle(1)
-	if !strings.Contains(replication.Summary(b.target()), "2 versions were received by replication") {
-		t.Error(replication.Summary(b.target()))
+	if got := b.target(); got.Sent != 1 { // only "imported"
+		t.Errorf("%d versions were sent, want 1: %s", got.Sent, replication.Summary(got))
+	} else if got.Awaited > 0 {
+		t.Errorf("%d versions count as missing at their own sender, want none", got.Awaited)
 	}
 	l.set(func() { l.down = false })
 	a.settle(0)

@@ -54,6 +54,10 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	// or a copy accordingly. But a target without versions cannot hold a marker, and gets a removal instead.
 	canCopyMarker := stored.DeleteMarker && target.Versions
 	switch {
+	case change.OnlyCheck && isGoneOrMarker:
+		return 0, nil
+	case change.OnlyCheck && matchesRule:
+		return 0, outgoing.checkTargetHasCopy(ctx)
 	case isGoneOrMarker && !canCopyMarker:
 		// matchesRule does not count here: it depends on the tags, which are gone with the version.
 		return 0, outgoing.sendRemoval(ctx, target, change)

@@ -127,7 +127,8 @@ func (s *site) remoteBucket() string {
 // importFrom imports the bucket, and no difference may remain.
 func (s *site) importFrom(source *site) {
 	s.t.Helper()
-	check(s.t, s3import.Run(s.ctx, s3import.Options{Buckets: []string{bucket}, Threads: 2, Report: func(d s3import.Difference) { s.t.Log(d) },
+	check(s.t, s3import.Run(s.ctx, s3import.Options{Buckets: []string{bucket}, Threads: 2,
+		Accept: []string{"extra setting replication of " + bucket}, Report: func(d s3import.Difference) { s.t.Log(d) },
 		From: s3import.Endpoint{URL: source.url, AccessKey: rootKey, SecretKey: rootSecret},
 		To:   s3import.Endpoint{URL: s.url, AccessKey: rootKey, SecretKey: rootSecret}}, new(s3import.Progress)))
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -196,11 +197,12 @@ func Summary(target client.Target) string {
 	if target.Failed > 0 {
 		summary += fmt.Sprintf("; %d failed, such as %s", target.Failed, target.Failure)
 	}
-	if target.LeftOut > 0 {
-		// Versions that arrive from another store are not replicated any further. If that store is this target, it has
-		// them anyway. Any other target lacks them until the user runs a resync.
-		summary += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded: "+
-			"only a target that they did not come from needs a resync", target.LeftOut)
+	if target.LeftOut != "" {
+		summary += "; " + target.LeftOut
+	}
+	if target.Awaited > 0 {
+		summary += fmt.Sprintf("; it lacks %s that another store has replicated to this one, "+
+			`which only "ozone replicate resync" sends`, english.Plural(int(target.Awaited), "version", ""))
 	}
 	if target.LostDeletions {
 		summary += "; it may still have versions that were deleted here"

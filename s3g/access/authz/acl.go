@@ -171,10 +171,15 @@ func (q *Question) byACL(grants []Grant, permission, what string) Decision {
 		return allow("the ACL of the %s grants %s%s", what, g.Permission, toWhom(g))
 	}
 	if ignored {
-		return deny("public ACLs are ignored, and nothing else grants %s", permission)
+		return deny("the ACL of the %s is public, but %s", what, ignoredACLs)
+	}
+	if q.Caller == "" && q.Bucket.IgnorePublicACLs { // an upload may have asked for a public ACL, and not got it
+		return deny("no policy grants %s to everyone, and %s", permission, ignoredACLs)
 	}
 	return deny("neither policy nor the ACL of the %s grants %s", what, permission)
 }
+
+const ignoredACLs = `the bucket ignores public ACLs (IgnorePublicAcls); "ozone mc anonymous set" makes a folder public`
 
 func toWhom(g *Grant) string {
 	switch g.URI {

@@ -110,6 +110,7 @@ func newAttack(t *testing.T, seed uint64, stolen string) *attack {
 func (a *attack) start(password string) {
 	a.root = signer{AccessKey: cmp.Or(a.root.AccessKey, "admin"), Secret: password}
 	a.store = ozonetest.Start(a, ozonetest.Secure(), ozonetest.DataDir(a.dir),
+		ozonetest.Set("mini.om.bucket.public.acls", "true"), // or no public ACL of a thief would show
 		ozonetest.Set("mini.s3g.root.access.key", a.root.AccessKey), ozonetest.Set("mini.s3g.root.secret.key", password))
 }
 

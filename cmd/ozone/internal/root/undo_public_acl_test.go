@@ -1,31 +1,24 @@
 package root
 
-import (
-	"regexp"
-	"strings"
-	"testing"
+import "testing"
 
-	"github.com/mini-ozone/mini-ozone/internal/testenv"
-)
-
-func TestAdviceAgainstAPublicACLOpensNothingElse(t *testing.T) {
-	testenv.Medium(t)
+func TestUndoDoesNotPublishWhatAThiefHasOpened(t *testing.T) {
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	thief, w := a.loot[0], a.operator()
 	a.need(a.send(a.root, "PUT /plain", ""))
-	a.need(a.send(a.root, "PUT /plain?publicAccessBlock", "<PublicAccessBlockConfiguration>"+
-		"<RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>"))
 	a.need(a.send(a.root, "PUT /plain/secret", "secret"))
+	a.need(a.send(a.root, "PUT /plain/logo", "logo", "X-Amz-Acl", "public-read"))
 	w.ozone("sh snapshot create /s3v/plain before", "", 0)
 	a.need(a.send(thief, "PUT /plain/secret?acl", "", "X-Amz-Acl", "public-read"))
 	a.need(a.send(thief, "DELETE /plain/secret", ""))
+	a.need(a.send(thief, "DELETE /plain/logo", ""))
 
-	preview := w.ozone("undo plain --at before --dry-run", "", 0, "To keep them private")
-	a.aws(strings.Fields(regexp.MustCompile("s3api .*").FindString(preview)))
-	block := a.need(a.send(a.root, "GET /plain?publicAccessBlock", ""))
-	a.wantElements(block, "IgnorePublicAcls", "true")
-	a.wantElements(block, "RestrictPublicBuckets", "true")
+	w.ozone("undo plain --at before --exact -y", "", 0, "Restored 2 keys")
+	a.need(a.send(a.root, "GET /plain/secret", ""))
+	a.need(a.send(signer{}, "GET /plain/logo", ""))
+	_, public := a.send(signer{}, "GET /plain/secret", "")
+	a.need("the secret is public", !public)
 }
 
 func TestUndoLiftsNoProtectionAgainstPublicACLs(t *testing.T) {

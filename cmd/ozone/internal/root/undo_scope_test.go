@@ -153,14 +153,14 @@ func TestUndeleteAsksBeforeItPutsOldObjectsUnderANewPolicy(t *testing.T) {
 	w.wantPolicy("")
 }
 
-func TestPreviewNamesObjectsThatComeBackPublic(t *testing.T) {
+func TestPreviewNamesObjectsThatLoseTheirPublicACL(t *testing.T) {
 	w := newCompromise(t)
 	w.putAll("alice", "private", "secret")
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	public := client.ACL{Grants: []client.Grant{{URI: identity.AllUsers, Permission: "READ"}}}
 	w.must(w.c.SetObjectACL(w.as("thief"), w.key("secret"), public, ""))
 	w.deleteAll("thief", "private", "secret")
-	w.ozone("undo photos --at before --dry-run", "", 0, "with a public ACL", "point in time: secret.", "IgnorePublicAcls")
+	w.ozone("undo photos --at before --dry-run", "", 0, "without their public ACL", "point in time: secret.")
 }
 
 func TestUndoFailsForAMistypedUser(t *testing.T) {

@@ -115,19 +115,20 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, newName stri
 		return err
 	}
 
-	if err := u.printUndeleted(ctx, deleted.Name); err != nil {
+	if err := u.printUndeleted(ctx, deleted); err != nil {
 		return err
 	}
 	return u.refillUndeleted(ctx, deleted)
 }
 
 // printUndeleted tells the user that u.bucket is back, and which of its settings need attention.
-func (u *undo) printUndeleted(ctx context.Context, oldName string) error {
+func (u *undo) printUndeleted(ctx context.Context, deleted client.Bucket) error {
 	fmt.Fprintf(u.s.Out, "Bucket %s is back. For what was deleted or overwritten earlier, run an undo.\n",
 		bucketPath(u.bucket))
 	cli.WarnIfHiddenFromS3(u.s.Err, u.bucket)
-	_, hasPolicy := u.bucket.Documents[client.DocumentPolicy]
-	if hasPolicy && u.bucket.Name != oldName {
+	// om gives the policy the new name, unless an upgrade has not been finalized yet.
+	policy, hasPolicy := u.bucket.Documents[client.DocumentPolicy]
+	if hasPolicy && u.bucket.Name != deleted.Name && policy == deleted.Documents[client.DocumentPolicy] {
 		fmt.Fprintln(u.s.Out, "Its policy has the old name, so it neither allows nor denies anything: write it again.")
 	}
 	return u.describeUndeletedSettings(ctx)

@@ -87,8 +87,7 @@ func (u *undo) advice(w undowarning.Warning) string {
 	case undowarning.ShortLived:
 		return " To leave them out, name only the damaged folder, or add --exact, which also deletes new objects."
 	case undowarning.RestoredWithPublicACL:
-		return "\nTo keep them private: aws s3api put-public-access-block --bucket " + u.bucket.Name +
-			" --public-access-block-configuration " + alsoIgnoringPublicACLs(u.bucket.PublicAccessBlock)
+		return ` To keep them private, first finish the upgrade with "ozone admin om finalize".`
 	case undowarning.NotEmptied:
 		return " --exact empties them."
 	case undowarning.DeleteMarkerErased:
@@ -110,16 +109,6 @@ func (u *undo) advice(w undowarning.Warning) string {
 		return " Undo the changes there too, or replicate to a new bucket."
 	}
 	return ""
-}
-
-// alsoIgnoringPublicACLs returns a public access block for the aws CLI. The request replaces the whole block, so the
-// result repeats the flags of the present block, which may be nil.
-func alsoIgnoringPublicACLs(present *client.PublicAccessBlock) string {
-	if present == nil {
-		return "IgnorePublicAcls=true"
-	}
-	return fmt.Sprintf("IgnorePublicAcls=true,BlockPublicAcls=%t,BlockPublicPolicy=%t,RestrictPublicBuckets=%t",
-		present.BlockPublicACLs, present.BlockPublicPolicy, present.RestrictPublicBuckets)
 }
 
 // adviceForChangedKeys names the narrowest undo that also reverts the later changes to the keys of a warning.
