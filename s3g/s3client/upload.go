@@ -97,7 +97,7 @@ func (u *Upload) request(method string) Request {
 }
 
 // Complete assembles the uploaded parts into a version. conditions may hold either If-Match with an ETag, or
-// If-None-Match with "*".
+// If-None-Match with "*", and also api.KeepNullHeader.
 func (u *Upload) Complete(ctx context.Context, conditions http.Header) error {
 	// Guard lets the user of the client veto a request, for example after losing a lease. Client.Do normally calls it,
 	// but this request goes through minio-go.
@@ -113,9 +113,13 @@ func (u *Upload) Complete(ctx context.Context, conditions http.Header) error {
 			SourceETag: version.ETag, SourceMTime: version.Date.UTC(), ReplicationRequest: true,
 		}
 	}
+	// minio-go sends a name that begins with X-Minio- as a plain header, and not as metadata.
+	opts.UserMetadata = map[string]string{}
 	if u.store.Replicates {
-		// minio-go sends a name that begins with X-Minio- as a plain header, and not as metadata.
-		opts.UserMetadata = map[string]string{api.ReplicaHeader: "true"}
+		opts.UserMetadata[api.ReplicaHeader] = "true"
+	}
+	if keep := conditions.Get(api.KeepNullHeader); keep != "" {
+		opts.UserMetadata[api.KeepNullHeader] = keep
 	}
 	if quotedETag := conditions.Get("If-Match"); quotedETag != "" {
 		opts.SetMatchETag(strings.Trim(quotedETag, `"`)) // minio-go adds its own quotes

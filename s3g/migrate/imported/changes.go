@@ -47,7 +47,7 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 	if err := s.Access.AllowNew(r, on, access.Need{Action: "s3:ReplicateTags"}); err != nil {
 		return err
 	}
-	markAsReplica(r) // so that this store does not replicate the changes in turn
+	markAsReplica(r)
 
 	current, err := s.Store.GetObject(r.Context(), ref, r.ExpectedOwner(on))
 	if err != nil {

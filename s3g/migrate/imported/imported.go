@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -26,11 +27,13 @@ func IsImport(h http.Header) bool { return h.Get(api.ReplicationHeader) == "true
 // isReplication reports whether an import comes from the bucket replication of a MinIO or a Mini Ozone, rather than
 // from the command "ozone s3 import".
 func isReplication(h http.Header) bool {
-	return h.Get("X-Amz-Replication-Status") == "REPLICA" || h.Get(api.ReplicaHeader) != ""
+	// When MinIO completes a multipart upload, only its user agent tells.
+	isMinIO := strings.Contains(h.Get("User-Agent"), "minio-replication-target")
+	return isMinIO || h.Get("X-Amz-Replication-Status") == "REPLICA" || h.Get(api.ReplicaHeader) != ""
 }
 
-// markAsReplica notes in the context of r that its changes are copied from another store. Such changes are not
-// replicated any further.
+// markAsReplica notes in the context of r that its changes are copied from another store. om passes on those of an
+// import, but not those of replication.
 func markAsReplica(r *request.Request) {
 	r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
 }
@@ -52,6 +55,9 @@ type originalKey struct{}
 // importAction is the additional permission that an import needs, such as s3:ReplicateObject.
 func (s Handlers) WithImport(importAction string, next request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) (err error) {
+		if err := s.checkKeepsNullVersion(r, on); err != nil {
+			return err
+		}
 		overrides := new(original) // the original's id, date and ETag; empty for an ordinary request
 		if IsImport(r.Header) {
 			if overrides, err = s.beginImport(r, on, importAction); err != nil {
@@ -88,7 +94,7 @@ func (s Handlers) beginImport(r *request.Request, on *request.Resource, importAc
 		return nil, err
 	}
 	r.Imports = true
-	markAsReplica(r) // om does not queue this write for replication, though a later scan may send the version
+	markAsReplica(r)
 	return from, nil
 }
 

@@ -29,7 +29,8 @@ type bucketImport struct {
 	sourceHasLock          bool   // it has an object lock
 	goneFromSource         bool   // it does not have the bucket
 	// sourceIsMinIO means that ACLs have no effect at the source, and bucket policies none for users.
-	sourceIsMinIO bool
+	sourceIsMinIO     bool
+	sourceKnowsBlocks bool // it implements the public access block
 
 	// The destination; the check knows only whether it exists:
 	existsAtDestination            bool
@@ -95,7 +96,7 @@ func (b *bucketImport) inspectSource(ctx context.Context) error {
 		return fmt.Errorf("read the object lock of the source: %w", err)
 	}
 	// MinIO is recognized by asking for the bucket's public access block, which MinIO does not implement.
-	if b.sourceIsMinIO, err = b.isSourceMinIO(ctx); err != nil {
+	if err := b.inspectBlock(ctx); err != nil {
 		return fmt.Errorf("read the public access block of the source: %w", err)
 	}
 	b.sourceVersioningStatus = versioningStatus(versioning)
@@ -156,7 +157,10 @@ func (b *bucketImport) finishKilledAttempt(ctx context.Context) error {
 		}
 		errs = append(errs, upload.Err)
 	}
-	return cmp.Or(errors.Join(errs...), b.ignoreACLsIfFromMinIO(ctx))
+	if b.sourceIsMinIO {
+		errs = append(errs, b.replaceDefaultBlock(ctx))
+	}
+	return errors.Join(errs...)
 }
 
 // handleMissingBucket handles a bucket that the destination lacks. The import's copying pass creates the bucket with
@@ -182,9 +186,7 @@ func (b *bucketImport) create(ctx context.Context) error {
 	// The import as a whole keeps a list of its new buckets, because a restore sets their policies at the very end.
 	wholeImport := b.importer
 	wholeImport.created = append(wholeImport.created, b)
-
-	// MinIO ignores ACLs, so its applications may send "public-read" with objects that must stay private.
-	return b.ignoreACLsIfFromMinIO(ctx)
+	return b.replaceDefaultBlock(ctx)
 }
 
 // enableVersioningAndLock turns on versioning and object lock at the destination, if the source's bucket

@@ -85,7 +85,7 @@ func (b *bucketImport) restorePolicy(ctx context.Context) error {
 	}
 
 	// The public access block has already been restored. If it rejects the policy as public, it must be lifted briefly.
-	publicAccessBlock, err := b.to.setting(ctx, b.name, "publicAccessBlock")
+	publicAccessBlock, err := b.to.setting(ctx, b.name, blockSetting)
 	if err != nil {
 		return err
 	}
@@ -111,9 +111,9 @@ func (b *bucketImport) setPolicyDespiteBlock(ctx context.Context, policy, blockX
 	}
 
 	// Run all three steps even if one fails, so that the flag does not stay off.
-	turnOffErr := set("publicAccessBlock", bytes.Replace(blockXML, flagOn, flagOff, 1))
+	turnOffErr := set(blockSetting, bytes.Replace(blockXML, flagOn, flagOff, 1))
 	policyErr := set("policy", policy)
-	turnOnErr := set("publicAccessBlock", blockXML)
+	turnOnErr := set(blockSetting, blockXML)
 	return cmp.Or(turnOffErr, policyErr, turnOnErr)
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
@@ -22,7 +23,7 @@ func (r *objectRestore) upload(ctx context.Context, original version, partList c
 		restored.ImmutableHeaders = original.ImmutableHeaders.Clone()
 		restored.ImmutableHeaders.Set("X-Amz-Acl", "bucket-owner-full-control")
 	}
-	ifFree := http.Header{"If-None-Match": {"*"}}
+	ifFree := http.Header{"If-None-Match": {"*"}, api.KeepNullHeader: {"true"}}
 
 	parts, err := partList.All(ctx)
 	if err != nil {

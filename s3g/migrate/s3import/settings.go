@@ -35,7 +35,7 @@ func (b *bucketImport) compareSettings(ctx context.Context, names []string) erro
 
 		// MinIO lacks this setting, and always ignores public ACLs. The import sets a block at the destination to get
 		// the same behavior, so comparing the two would show a false difference.
-		if name == "publicAccessBlock" && b.sourceIsMinIO {
+		if name == blockSetting && b.sourceIsMinIO {
 			continue
 		}
 		// A restore sets the policy last, because the policy may deny the restore's own requests.
@@ -99,10 +99,11 @@ func (b *bucketImport) reportOmitted(partsOfSetting []string) {
 // classifySetting reports whether and how a bucket setting differs between the stores. have is the destination's
 // document, and want is the source's. A document is nil if its store lacks the setting.
 func classifySetting(name string, have, want []byte) (kind string, differs bool) {
+	hasDefaultBlock := name == blockSetting && countsAsNoBlock(have, want)
 	if want == nil {
 		// Versioning cannot be removed, so suspended versioning counts as absent.
 		isSuspendedVersioning := versioningStatus(have) == minio.Suspended // false for any other setting
-		if have == nil || isSuspendedVersioning {
+		if have == nil || isSuspendedVersioning || hasDefaultBlock {
 			return "", false
 		}
 		return Extra, true
@@ -111,7 +112,7 @@ func classifySetting(name string, have, want []byte) (kind string, differs bool)
 	switch {
 	case sameSetting(want, have):
 		return "", false
-	case have == nil:
+	case have == nil || hasDefaultBlock:
 		return Missing, true
 	case name == "object-lock" && !hasDefaultRetention(have):
 		// The import itself has turned on this bare lock before copying the objects. The retention is still to come.
@@ -287,7 +288,7 @@ func setsNothing(name string, root *element) bool {
 		return true
 	case name == "replication": // Ceph returns a configuration without rules
 		return !slices.ContainsFunc(root.Children, func(child element) bool { return child.XMLName.Local == "Rule" })
-	case name == "publicAccessBlock": // Ceph returns all flags as false, and content omits false flags
+	case name == blockSetting: // Ceph returns all flags as false, and content omits false flags
 		return root.content() == nil
 	}
 	return false

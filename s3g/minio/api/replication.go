@@ -12,3 +12,7 @@ const (
 // ReplicaHeader is ours. It replaces "X-Amz-Replication-Status: REPLICA" towards stores that may refuse that.
 // minio-go passes a header with this prefix on.
 const ReplicaHeader = "X-Minio-Ozone-Replica"
+
+// KeepNullHeader is ours too. With the value "true", an upload fails with 412 instead of replacing the version "null".
+// If-None-Match does not cover that version while a delete marker hides it.
+const KeepNullHeader = "X-Minio-Ozone-Keep-Null-Version"

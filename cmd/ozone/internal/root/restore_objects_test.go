@@ -16,6 +16,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -443,6 +444,41 @@ func TestRestoreNoticesThatVersioningIsSuspendedMeanwhile(t *testing.T) {
 	d.wantContent("/photos/hidden?versionId=null", "newer")
 }
 
+// The owner suspends versioning after the restore has looked, just before its last request about the object.
+func TestRestoreKeepsTheNullVersionIfVersioningIsSuspendedDuringTheUpload(t *testing.T) {
+	t.Parallel()
+	for _, inParts := range []bool{false, true} {
+		d := newBadDay(t)
+		d.put("/photos", "")
+		if inParts {
+			created := d.do(http.MethodPost, "/photos/hidden?uploads", "")
+			upload := "/photos/hidden?uploadId=" + regexp.MustCompile("<UploadId>(.*)</UploadId>").FindStringSubmatch(string(created.Body))[1]
+			etag := d.do(http.MethodPut, upload+"&partNumber=1", "old").Header.Get("ETag")
+			d.do(http.MethodPost, upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
+				"</ETag></Part></CompleteMultipartUpload>")
+		} else {
+			d.put("/photos/hidden", "old")
+		}
+		d.backUp()
+		d.put("/photos/hidden", "newer")
+		d.setVersioning("Enabled")
+		d.delete("/photos/hidden")
+
+		suspends := proxyTo(t, d.store.Endpoint(), func(_ http.ResponseWriter, r *http.Request) bool {
+			if r.Header.Get("If-None-Match") != "" {
+				suspended := []byte("<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>")
+				if resp := d.as("alice").Do(r.Context(), http.MethodPut, "/photos?versioning", suspended); !resp.OK() {
+					t.Errorf("the owner's PUT: %s", resp)
+				}
+			}
+			return true
+		})
+		r := d.restore("--prefix", "", "-e", suspends)
+		d.wantContent("/photos/hidden?versionId=null", "newer")
+		wantContains(t, r.out, "differs hidden: versioning is suspended")
+	}
+}
+
 func TestInterruptedRestoreIsRepeated(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
@@ -516,7 +552,7 @@ func TestRestoreOfObjectsRefuses(t *testing.T) {
 // secureBadDay has the users alice, bob and root.
 func secureBadDay(t *testing.T) *badDay {
 	d := newBadDay(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", "root"),
-		ozonetest.Set("mini.s3g.root.secret.key", rootSecret))
+		ozonetest.Set("mini.s3g.root.secret.key", rootSecret), ozonetest.Set("mini.om.bucket.public.acls", "true"))
 	d.secrets = map[string]string{
 		"root":  rootSecret,
 		"alice": d.store.Secret(t, "alice"),
