@@ -104,11 +104,18 @@ func (route *route) defaultAction() string {
 
 // allRoutes returns the route table: every operation of AWS S3.
 func (g *gateway) allRoutes() []route {
-	return slices.Concat(
+	routes := slices.Concat(
 		g.objectRoutes(), g.objectPropertyRoutes(), g.otherObjectRoutes(),
 		g.bucketRoutes(), g.bucketAccessRoutes(), g.bucketSettingRoutes(), g.bucketExtensionRoutes(),
 		g.unsupportedSettingRoutes(), g.replicationRoutes(), g.serviceRoutes(), g.endpointRoutes(),
 	)
+	for i, route := range routes {
+		setting := bucketsetting.OfQuery(route.subresource)
+		if route.level == request.Bucket && route.handle != nil && setting.Name != "" {
+			routes[i].handle = g.buckets.WithETag(setting, route.handle)
+		}
+	}
+	return routes
 }
 
 // objectRoutes returns the routes that read, write and delete objects, including multipart uploads. All of them are

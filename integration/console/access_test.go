@@ -46,9 +46,11 @@ func (s sender) expects(want bool, request, body string, headers ...string) {
 // consoleAccess gives access in the console, and tries it with real requests.
 func consoleAccess(t *testing.T, ctx context.Context) {
 	c := ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.public.url", "http://s3.test"),
+		ozonetest.Set("mini.om.bucket.public.acls", "true"),
 		ozonetest.Set("mini.s3g.root.access.key", "admin"), ozonetest.Set("mini.s3g.root.secret.key", "admin-secret"))
 	admin, anyone := sender{t, c.Endpoint(), "admin", "admin-secret"}, sender{t: t, endpoint: c.Endpoint()}
 	admin.expects(true, "PUT /photos", "", "x-amz-acl", "public-read-write")
+	admin.expects(true, "PUT /photos/by-acl", "", "x-amz-acl", "public-read")
 	admin.expects(true, "PUT /other", "")
 	for _, key := range []string{"cat", "spare", "docs/a", "docs/old/b"} {
 		admin.expects(true, "PUT /photos/"+key, "12345")
@@ -90,10 +92,12 @@ func publicFolder(b *tab, anyone sender) {
 	anyone.expects(true, "PUT /photos/spare", "overwritten")
 	anyone.expects(true, "DELETE /photos/spare", "")
 	b.shot("access-settings")
+	anyone.expects(true, "GET /photos/by-acl", "")
 	card := b.within(`section[aria-label="Access"]`)
 	card.click("Private")
 	card.save()
 	anyone.expects(false, "GET /photos", "")
+	anyone.expects(false, "GET /photos/by-acl", "")
 	b.click("Objects")
 	b.click("docs")
 	b.sees("old")

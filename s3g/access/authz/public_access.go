@@ -72,15 +72,21 @@ func (b Bucket) PublicAccess(prefix string, budget *Budget) PublicAccess {
 	return access
 }
 
+// PublicRightsToKey returns what anonymous callers may do with exactly one key, apart from the ACL of its object.
+func (b Bucket) PublicRightsToKey(key string, budget *Budget) Rights {
+	return Rights{Read: b.isPublic("s3:GetObject", key, budget), Write: b.isPublic("s3:PutObject", key, budget)}
+}
+
+// isPublic reports whether an anonymous request without special headers is allowed.
+func (b Bucket) isPublic(action, key string, budget *Budget) bool {
+	anonymous := Question{Action: action, Bucket: b, Key: key, Object: &Object{}, ConditionKeys: noKeys{}, Budget: budget}
+	return anonymous.Decide().Allowed
+}
+
 // accessToWholePrefix returns what an anonymous request without special headers may do with an arbitrary key below
 // prefix. Rules for single keys are not considered.
 func (b Bucket) accessToWholePrefix(prefix string, budget *Budget) PublicAccess {
-	isPublic := func(action, key string) bool {
-		anonymous := Question{
-			Action: action, Bucket: b, Key: key, Object: &Object{}, ConditionKeys: noKeys{}, Budget: budget,
-		}
-		return anonymous.Decide().Allowed
-	}
+	isPublic := func(action, key string) bool { return b.isPublic(action, key, budget) }
 
 	arbitraryKey := prefix + "\x00" // only a wildcard matches this key
 	const bucketItself = ""

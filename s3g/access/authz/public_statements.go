@@ -8,7 +8,8 @@ import (
 )
 
 // SetPublicRights edits a bucket policy so that everyone has the given rights below a prefix. They replace the public
-// rights that the prefix had. Empty rights make the prefix private, with everything below it.
+// rights that the prefix had. Empty rights make the prefix private, with everything below it. For a folder such as
+// docs/, they also remove the rights of the prefix docs, which cover it.
 //
 // A statement stays as it is if it denies, names users, or has a condition other than a prefix. The result is nil if no
 // statement is left.
@@ -27,18 +28,43 @@ func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]b
 
 	bucketARN := s3ARNPrefix + bucket
 	policy.revoke(bucketARN, prefix, makesPrivate)
-	policy.grant(bucketARN, prefix, rights)
+	policy.grant(bucketARN, prefix, "*", rights)
 	return policy.finish()
 }
 
-// revoke removes the public rights of a prefix. If recursive is set, it also removes those of all longer prefixes. The
-// empty prefix stands for the whole bucket.
+// SetPublicRightsToName is like SetPublicRights for a name without a slash at its end, which means a folder or one
+// object, and never the other names that begin with it. Rights that were given to all those names are removed.
+func SetPublicRightsToName(document []byte, bucket, name string, isObject bool, rights Rights) ([]byte, error) {
+	policy, err := splitPolicy(document)
+	if err != nil {
+		return nil, err
+	}
+	makesPrivate := rights == Rights{}
+	if !makesPrivate && IsPattern(name) {
+		return nil, malformed(PatternRefusal)
+	}
+
+	bucketARN := s3ARNPrefix + bucket
+	policy.revoke(bucketARN, name, false /* recursive */)
+	policy.revoke(bucketARN, name+"/", makesPrivate)
+	if isObject {
+		rights.List = false
+		policy.grant(bucketARN, name, "", rights)
+	} else {
+		policy.grant(bucketARN, name+"/", "*", rights)
+	}
+	return policy.finish()
+}
+
+// revoke removes the public rights of a prefix. If recursive is set, it also removes those of all longer prefixes, and
+// of a folder's name without its slash. The empty prefix stands for the whole bucket.
 func (p *editedPolicy) revoke(bucketARN, prefix string, recursive bool) {
 	isRevoked := func(pattern string) bool {
-		if strings.TrimRight(pattern, "*") == prefix {
+		granted := strings.TrimRight(pattern, "*")
+		if granted == prefix {
 			return true
 		}
-		return recursive && strings.HasPrefix(pattern, prefix)
+		return recursive && (strings.HasPrefix(pattern, prefix) || granted != "" && granted+"/" == prefix)
 	}
 	for _, stmt := range p.publicAllows {
 		stmt.removePrefixes(bucketARN, isRevoked)
@@ -224,8 +250,9 @@ func (p *editedPolicy) obsoleteBucketActions(bucketARN string, revokesWholeBucke
 	}
 }
 
-// grant adds the statements that give everyone the rights to the keys below prefix.
-func (p *editedPolicy) grant(bucketARN, prefix string, rights Rights) {
+// grant adds the statements that give everyone the rights to the keys below prefix if wildcard is "*", or to that one
+// key if it is "".
+func (p *editedPolicy) grant(bucketARN, prefix, wildcard string, rights Rights) {
 	if rights == (Rights{}) {
 		return
 	}
@@ -238,13 +265,13 @@ func (p *editedPolicy) grant(bucketARN, prefix string, rights Rights) {
 		p.allow(set{listBucket}, bucketARN, conditionElement{"StringEquals": {"s3:prefix": {prefix}}})
 	}
 	if rights.Read {
-		p.allow(readActions, bucketARN+"/"+prefix+"*", nil)
+		p.allow(readActions, bucketARN+"/"+prefix+wildcard, nil)
 	}
 	if rights.Write && isWholeBucket { // this action cannot be limited to a folder
 		p.allow(set{listUploads}, bucketARN, nil)
 	}
 	if rights.Write {
-		p.allow(writeActions, bucketARN+"/"+prefix+"*", nil)
+		p.allow(writeActions, bucketARN+"/"+prefix+wildcard, nil)
 	}
 }
 

@@ -9,8 +9,10 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -23,9 +25,12 @@ type PublicAccess struct {
 	ByACL    bool                 // the ACL of the bucket makes something public
 	OpenMode bool                 // the store enforces none of this
 	Policy   string               // the proposed bucket policy; "": none
+	// PolicyETag is that of the policy on which the proposal is based.
+	PolicyETag string
 
-	ByObjectACL bool // the prefix is the key of an object, whose ACL makes more public
-	ObjectACLs  bool // the ACLs of other objects can make more public than this response says
+	ToKey       authz.Rights // to the key that equals the prefix
+	ByObjectACL bool         // the prefix is the key of an object, whose ACL makes more public
+	ObjectACLs  bool         // the ACLs of other objects can make more public than this response says
 }
 
 // GetPublicAccess handles GET ?ozone-public of a bucket. It reports what anonymous callers may do below the parameter
@@ -44,6 +49,8 @@ func (c *Service) GetPublicAccess(w http.ResponseWriter, r *request.Request, sto
 		Folders:      bucket.PublicFolders(prefix, budget),
 		ByACL:        hasPublicBucketACL(bucket, budget),
 		OpenMode:     !c.Access.Secure,
+		PolicyETag:   buckets.SettingETag(stored, bucketsetting.Named(client.DocumentPolicy)),
+		ToKey:        bucket.PublicRightsToKey(prefix, budget),
 	}
 	if err := c.describeObjectACLs(r, bucket, prefix, &response); err != nil {
 		return err

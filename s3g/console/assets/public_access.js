@@ -2,7 +2,7 @@
 
 import { ask, h, radios } from './dom.js';
 import { endpoint } from './s3.js';
-import { children, parse, text } from './xml.js';
+import { build, parse, text } from './xml.js';
 
 const verbs = { List: 'list', Read: 'download', Write: 'upload' };
 const rightsOf = access => Object.keys(verbs).filter(right => access[right]);
@@ -30,7 +30,7 @@ export const publicBadge = access =>
 export function publicForm(app, bucket, access) {
   const current = rightsOf(access).join() || (access.More ? '' : 'none');
   const { element, read } = radios('Access', [
-    ['none', 'Private', 'Also closes the folders in it. Objects with a public access control list stay public.'],
+    ['none', 'Private', access.Prefix ? 'Also closes the folders in it' : 'Also closes the folders in it, and ignores public access control lists'],
     ['Read', 'Anyone can download objects', 'Only with the exact name of an object'],
     ['List,Read', 'Anyone can list and download objects'],
   ], current);
@@ -48,21 +48,30 @@ export function publicForm(app, bucket, access) {
 /** Gives everyone the rights, and fails if other rules of the bucket lead to another result. */
 async function setPublic(s3, bucket, prefix, rights) {
   const proposal = await publicAccess(s3, bucket, prefix, { propose: rights });
-  await s3.setDocument({ bucket }, 'policy', proposal.Policy);
-  if (proposal.ByACL && !prefix) await removePublicGrants(s3, bucket);
+  await s3.setDocument({ bucket }, 'policy', proposal.Policy, proposal.PolicyETag);
+  if (!prefix && (proposal.ByACL || rights === 'none' && proposal.ObjectACLs)) await ignorePublicACLs(s3, bucket);
   const result = await publicAccess(s3, bucket, prefix);
   if (rights === 'none' ? isPublic(result) : rightsOf(result).join() !== rights) {
     throw new Error('Saved, but the rules of a folder above or of the bucket lead to another result: ' +
       `${isPublic(result) ? sentence(result) : 'Nothing is public.'} Change them in the settings of the bucket.`);
   }
+  if (rights === 'none' && result.ObjectACLs && !result.OpenMode) {
+    throw new Error('Saved, but access control lists can still make objects in this folder public. ' +
+      'To ignore them, make the whole bucket private in its settings.');
+  }
 }
 
-async function removePublicGrants(s3, bucket) {
-  const acl = parse(await s3.document({ bucket }, 'acl'));
-  for (const grant of children(children(acl, 'AccessControlList')[0], 'Grant')) {
-    if (text(grant, 'Grantee', 'URI').endsWith('/AllUsers')) grant.remove();
-  }
-  await s3.setDocument({ bucket }, 'acl', new XMLSerializer().serializeToString(acl));
+/**
+ * Turns on IgnorePublicAcls, and leaves the other switches of the public access block as they are.
+ * @param {import('./s3.js').S3} s3
+ * @param {string} bucket
+ */
+async function ignorePublicACLs(s3, bucket) {
+  const { doc, etag } = await s3.documentToEdit({ bucket }, 'publicAccessBlock');
+  const block = parse(doc || '<none/>');
+  const others = ['BlockPublicAcls', 'BlockPublicPolicy', 'RestrictPublicBuckets'].map(name => [name, text(block, name) === 'true']);
+  const switches = { IgnorePublicAcls: true, ...Object.fromEntries(others) };
+  await s3.setDocument({ bucket }, 'publicAccessBlock', build('PublicAccessBlockConfiguration', switches), etag);
 }
 
 /** Opens the dialog that makes a folder public or private. */

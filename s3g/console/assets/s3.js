@@ -33,6 +33,7 @@ export class S3Error extends Error {
     super(message || code || `The server responded with status ${status}.`);
     this.status = status;
     this.code = code;
+    this.etag = ''; // a setting that a bucket lacks has one too
   }
 
   /** Whether the same request may succeed later. */
@@ -122,6 +123,7 @@ export class S3 {
     }
     if (response.ok) return response;
     const error = S3Error.parse(response.status, await response.text());
+    error.etag = response.headers.get('etag') ?? '';
     if (error.code === 'RequestTimeTooSkewed' && retry) { // the clock of this computer is wrong
       this.skew = Date.parse(response.headers.get('date')) - Date.now();
       return this.send(method, target, false);
@@ -178,18 +180,26 @@ export class S3 {
   }
 
   /** Returns a document of a bucket or an object, such as "tagging", "" if there is none. */
-  async document(target, name) {
+  async document(target, name) { return (await this.documentToEdit(target, name)).doc; }
+
+  /**
+   * Returns a document with its ETag for setDocument. Only the settings that AWS has for buckets have one.
+   * @returns {Promise<{doc: string, etag: string}>}
+   */
+  async documentToEdit(target, name) {
     try {
-      return await (await this.send('GET', { ...target, query: { ...target.query, [name]: '' } })).text();
+      const response = await this.send('GET', { ...target, query: { ...target.query, [name]: '' } });
+      return { doc: await response.text(), etag: response.headers.get('etag') ?? '' };
     } catch (error) {
-      if (error.status === 404 && !['NoSuchBucket', 'NoSuchKey', 'NoSuchVersion'].includes(error.code)) return '';
+      if (error.status === 404 && !['NoSuchBucket', 'NoSuchKey', 'NoSuchVersion'].includes(error.code)) return { doc: '', etag: error.etag };
       throw error;
     }
   }
 
-  /** Replaces a document; "" deletes it. */
-  async setDocument(target, name, body) {
-    await this.send(body ? 'PUT' : 'DELETE', { ...target, query: { ...target.query, [name]: '' }, body: body || null });
+  /** Replaces a document; "" deletes it. With an etag, it fails if somebody has changed the document since. */
+  async setDocument(target, name, body, etag = '') {
+    const headers = etag ? { 'if-match': etag } : {};
+    await this.send(body ? 'PUT' : 'DELETE', { ...target, headers, query: { ...target.query, [name]: '' }, body: body || null });
   }
 
   /** Returns "Enabled" if deleted and replaced objects of a bucket can be restored, "Suspended" if only earlier ones can, else "". */

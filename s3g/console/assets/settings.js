@@ -52,7 +52,7 @@ async function card(app, bucket, { title, about, name, form, json, empty = '' })
   mode.addEventListener('click', () => { asDocument = !asDocument; show().catch(fail); });
   const fail = error => status.replaceChildren(problem(error));
   const show = async () => {
-    const doc = await app.s3.document({ bucket }, name);
+    const { doc, etag } = await app.s3.documentToEdit({ bucket }, name);
     const simple = await form?.(doc);
     const editor = asDocument || !simple ? wholeDocument(title, doc, json) : simple;
     mode.replaceChildren(asDocument ? 'Edit as form' : `Edit as ${json ? 'JSON' : 'XML'}`);
@@ -63,7 +63,7 @@ async function card(app, bucket, { title, about, name, form, json, empty = '' })
       event.preventDefault();
       save.disabled = true;
       try {
-        await (editor.save?.() ?? app.s3.setDocument({ bucket }, name, editor.read() || empty));
+        await (editor.save?.() ?? app.s3.setDocument({ bucket }, name, editor.read() || empty, etag));
         await show();
         status.replaceChildren(h('p', { class: 'good' }, 'Saved.'));
       } catch (error) {

@@ -141,7 +141,7 @@ func (s *session) connect(a alias, retries int) (*minio.Client, error) {
 	}
 	return minio.New(u.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(a.AccessKey, a.SecretKey, a.SessionToken), Secure: u.Scheme == "https",
-		Transport: conditionalDeletes{rewinding{transport, s.rewindsTo, a}}, BucketLookup: lookup, MaxRetries: retries,
+		Transport: conditionalWrites{rewinding{transport, s.rewindsTo, a}}, BucketLookup: lookup, MaxRetries: retries,
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,18 +13,19 @@ import (
 )
 
 func (s *session) newAnonymousCommand() *cobra.Command {
-	set := command("set private|download|upload|public ALIAS/BUCKET[/PREFIX]...", "Set what anonymous users may do",
+	set := command("set private|download|upload|public ALIAS/BUCKET[/PATH]...", "Set what anonymous users may do",
 		func(ctx context.Context, args []string) error { return s.setAnonymous(ctx, args[0], args[1:]) })
-	set.Long = `Set what anyone may do without an access key, in a bucket or below a prefix such as docs/.
+	set.Long = `Set what anyone may do without an access key, in a bucket, a folder or one object.
 
   private    nothing, also in the folders below; "none" means the same
   download   list and download
   upload     upload, overwrite and delete
   public     all of these
 
-A folder also has the access of the folders above it.`
-	get := s.bucketCommand("get ALIAS/BUCKET[/PREFIX]", "Show what anonymous users may do", s.getAnonymous)
-	list := s.bucketCommand("list ALIAS/BUCKET[/PREFIX]", "List what anonymous users may do in each folder",
+A folder also has the access of the folders above it. A path such as 'logs-*' means all names that begin so.
+A bucket that is made private also ignores public ACLs from then on.`
+	get := s.bucketCommand("get ALIAS/BUCKET[/PATH]", "Show what anonymous users may do", s.getAnonymous)
+	list := s.bucketCommand("list ALIAS/BUCKET[/PATH]", "List what anonymous users may do in each folder",
 		s.listAnonymous)
 	setJSON := command("set-json FILE ALIAS/BUCKET...", "Set the bucket policy",
 		func(ctx context.Context, args []string) error {
@@ -65,19 +67,42 @@ func (s *session) setAnonymous(ctx context.Context, word string, paths []string)
 		return fmt.Errorf("%q is none of private, download, upload and public", word)
 	}
 	return s.eachBucket(ctx, paths, func(ctx context.Context, t target) error {
-		old, err := t.GetBucketPolicy(ctx, t.bucket)
+		meant, isObject, err := t.publicPath(ctx)
 		if err != nil {
 			return err
 		}
-		content, err := authz.SetPublicRights([]byte(old), t.bucket, t.key, access)
+		err = editSetting(ctx, func(ctx context.Context) error {
+			old, err := t.GetBucketPolicy(ctx, t.bucket)
+			if err != nil {
+				return err
+			}
+			var content []byte
+			if t.lacksSlash() && !strings.HasSuffix(t.key, "*") {
+				content, err = authz.SetPublicRightsToName([]byte(old), t.bucket, t.key, isObject, access)
+			} else {
+				content, err = authz.SetPublicRights([]byte(old), t.bucket, t.key, access)
+			}
+			if err != nil {
+				return err
+			}
+			return t.SetBucketPolicy(ctx, t.bucket, string(content)) // "" deletes the policy
+		})
 		if err != nil {
 			return err
 		}
-		if err := t.SetBucketPolicy(ctx, t.bucket, string(content)); err != nil { // "" deletes the policy
-			return err
-		}
-		return s.confirmAnonymous(ctx, t, word)
+		return s.confirmAnonymous(ctx, meant, isObject, word)
 	})
+}
+
+// publicPath returns what a path means to the commands of "anonymous". A name without a slash or a star at its end is a
+// folder, and gets its slash, unless there is only an object with that name.
+func (t target) publicPath(ctx context.Context) (_ target, isObject bool, err error) {
+	if t.lacksSlash() && !strings.HasSuffix(t.key, "*") {
+		if isObject, err = t.isOnlyObject(ctx); !isObject {
+			t.key += "/"
+		}
+	}
+	return t, isObject, err
 }
 
 // lacksRights reports whether any of the wanted rights is not granted.
@@ -95,14 +120,29 @@ func lacksRights(granted, wanted authz.Rights) bool {
 //
 // That command edits only part of the bucket policy. ACLs and other statements can still grant or deny more, so we ask
 // the store what is really public, and fail if the user has not got the requested access.
-func (s *session) confirmAnonymous(ctx context.Context, t target, word string) error {
-	actual, err := s.publicAccess(ctx, t)
+func (s *session) confirmAnonymous(ctx context.Context, t target, isObject bool, word string) error {
+	wanted := authz.AnonymousAccess[word]
+	wantsPrivate := wanted == authz.Rights{}
+	actual, err := s.publicAccess(ctx, t, isObject)
+	if wholeBucket := strings.TrimRight(t.key, "*") == ""; err == nil && wantsPrivate && wholeBucket && actual.ObjectACLs {
+		if err := s.ignorePublicACLs(ctx, t); err != nil {
+			return fmt.Errorf("the policy is set, but ACLs can still make objects public, because the bucket could "+
+				"not be made to ignore them: %w", err)
+		}
+		actual, err = s.publicAccess(ctx, t, isObject)
+	}
 	if err != nil {
 		return fmt.Errorf("the policy is set, but its effect is unknown: %w", err)
 	}
-	wanted := authz.AnonymousAccess[word]
+
 	if isTooOpen(actual.PublicAccess, wanted) {
 		return stillPublicError(t, actual)
+	}
+	if wantsPrivate && actual.ObjectACLs && !actual.OpenMode {
+		// Other folders may rely on their ACLs, so this is not for a command about one folder to decide.
+		return fmt.Errorf("the policy is set, but ACLs can still make objects public there. To ignore them in the "+
+			"whole bucket, set IgnorePublicAcls with \"aws s3api put-public-access-block\", or make all of %s/%s "+
+			"private", t.alias, t.bucket)
 	}
 	if lacksRights(actual.Rights, wanted) {
 		return fmt.Errorf("the policy is saved, but the access is `%s`, not `%s`: turn off RestrictPublicBuckets in "+
@@ -116,9 +156,6 @@ func (s *session) confirmAnonymous(ctx context.Context, t target, word string) e
 			accessWord(actual.PublicAccess))
 	}
 	notes += remarks(t, actual)
-	if t.lacksSlash() {
-		notes += fmt.Sprintf("This applies to all names that begin with %q. A folder ends with a slash.\n", t.key)
-	}
 	return s.printf("Access permission for `%s` is set to `%s`\n%s", t, word, notes)
 }
 
@@ -140,8 +177,8 @@ func stillPublicError(t target, public api.PublicAccess) error {
 	}
 	allowed := describeAccess(public.PublicAccess)
 	if public.ByACL {
-		return fmt.Errorf("anyone can still %s, and the bucket has a public ACL: choose Private in the console, or "+
-			"run \"aws s3api put-bucket-acl --bucket %s --acl private\"", allowed, t.bucket)
+		return fmt.Errorf("anyone can still %s, and the bucket has a public ACL: make all of %s/%s private, or "+
+			"run \"aws s3api put-bucket-acl --bucket %[3]s --acl private\"", allowed, t.alias, t.bucket)
 	}
 	// The cause is in the bucket policy, such as a grant for a parent folder.
 	return fmt.Errorf("anyone can still %s: close the shorter prefix that \"mc anonymous list %s/%s\" shows, or "+

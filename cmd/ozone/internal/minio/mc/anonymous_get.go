@@ -2,13 +2,9 @@ package mc
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -17,7 +13,11 @@ import (
 )
 
 func (s *session) getAnonymous(ctx context.Context, t target) error {
-	public, err := s.publicAccess(ctx, t)
+	t, isObject, err := t.publicPath(ctx)
+	if err != nil {
+		return err
+	}
+	public, err := s.publicAccess(ctx, t, isObject)
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,11 @@ func (s *session) getAnonymous(ctx context.Context, t target) error {
 
 // listAnonymous prints a line for t and for each folder below it in which something is public.
 func (s *session) listAnonymous(ctx context.Context, t target) error {
-	public, err := s.publicAccess(ctx, t)
+	t, isObject, err := t.publicPath(ctx)
+	if err != nil {
+		return err
+	}
+	public, err := s.publicAccess(ctx, t, isObject)
 	if err != nil {
 		return err
 	}
@@ -195,61 +199,4 @@ func describeAccess(public authz.PublicAccess) string {
 		verbs = append(verbs, "make certain other requests")
 	}
 	return english.WordSeries(verbs, "and")
-}
-
-// publicAccess asks the store what is public at t. Other kinds of stores do not answer, so their policy is evaluated.
-func (s *session) publicAccess(ctx context.Context, t target) (public api.PublicAccess, err error) {
-	prefix := strings.TrimRight(t.key, "*")
-	query := url.Values{"ozone-public": {""}, "prefix": {prefix}}
-	// minio-go has no call for this extension of S3, but it can sign the URL.
-	address, err := t.Presign(ctx, http.MethodGet, t.bucket, "", presignedFor, query)
-	if err != nil {
-		return public, err
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
-	if err != nil {
-		return public, err
-	}
-	client, err := s.httpClient()
-	if err != nil {
-		return public, err
-	}
-	response, err := client.Do(request)
-	if err != nil {
-		return public, err
-	}
-	defer func() { _ = response.Body.Close() }()
-	switch status := response.StatusCode; {
-	case status == http.StatusOK && strings.Contains(response.Header.Get("Content-Type"), "json"):
-		err = json.NewDecoder(response.Body).Decode(&public)
-		return public, err
-	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
-		return public, fmt.Errorf("the store cannot say what is public: %s", response.Status)
-	}
-	// Any other response, such as a listing in XML or a refusal, means that the extension is not available.
-	return publicByPolicy(ctx, t, prefix)
-}
-
-// presignedFor allows for a clock that differs from that of the store.
-const presignedFor = 15 * time.Minute
-
-// publicByPolicy computes what is public below a prefix from the bucket policy alone.
-func publicByPolicy(ctx context.Context, t target, prefix string) (public api.PublicAccess, err error) {
-	// The policy does not show whether ACLs of objects are in effect. Assume so, since they could make more public.
-	public.ObjectACLs = true
-
-	content, err := t.GetBucketPolicy(ctx, t.bucket)
-	if err != nil || content == "" {
-		return public, err
-	}
-	bucket := authz.Bucket{Name: t.bucket}
-	const anyBucket = "" // do not check which bucket the policy's resources name
-	if bucket.Policy, err = authz.Parse([]byte(content), anyBucket); err != nil {
-		return public, fmt.Errorf("%w; \"mc anonymous get-json\" prints the policy", err)
-	}
-
-	var defaultBudget *authz.Budget // limits the work spent on evaluating the policy
-	public.PublicAccess = bucket.PublicAccess(prefix, defaultBudget)
-	public.Folders = bucket.PublicFolders(prefix, defaultBudget)
-	return public, nil
 }

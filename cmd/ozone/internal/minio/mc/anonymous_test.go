@@ -1,6 +1,7 @@
 package mc
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -9,7 +10,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/minio/minio-go/v7/pkg/signer"
@@ -171,9 +174,14 @@ func TestAnonymousAccessWrittenByOthers(t *testing.T) {
 	p.setStatements(allow + `"Action":"s3:GetObject","Resource":"ARN/*","Condition":{"StringEquals":{"aws:username":"x"}}}`)
 	p.contains("anonymous get s/photos", "`private`")
 
+	p.block("BlockPublicPolicy") // in place of IgnorePublicAcls
 	p.put("?acl", "public-read", "")
 	p.contains("anonymous get s/photos", "`custom`", "Anyone can list.")
-	p.fails("anonymous set none s/photos", "put-bucket-acl")
+	p.fails("anonymous set none s/photos/docs/", "put-bucket-acl")
+	p.must("anonymous set none s/photos")
+	if p.gets("") {
+		t.Error("anyone can list a private bucket")
+	}
 }
 
 func TestAnonymousAccessInAnotherKindOfStore(t *testing.T) {
@@ -224,23 +232,88 @@ func TestAnonymousUploadsAreDescribed(t *testing.T) {
 	p.contains("anonymous get s/photos/in/", "Anyone can upload and overwrite.")
 }
 
-func TestAnonymousAccessByObjectACL(t *testing.T) {
+func TestPrivateMeansThatNoACLPublishes(t *testing.T) {
 	p := newPhotos(t)
+	p.block("RestrictPublicBuckets") // in place of IgnorePublicAcls
 	p.put("/a?acl", "public-read", "")
 	p.contains("anonymous get s/photos/a", "`custom`", "The ACL of the object")
 	p.fails("anonymous set private s/photos/a", "put-object-acl")
-	for _, path := range []string{"s/photos", "s/photos/docs/", "s/photos/docs", "s/photos/docs/a"} {
+	for _, path := range []string{"s/photos/docs/", "s/photos/docs", "s/photos/docs/a"} {
 		p.contains("anonymous get "+path, "`private`", "does not cover the ACLs")
-		p.contains("anonymous set private "+path, "does not cover the ACLs")
+		p.fails("anonymous set private "+path, "IgnorePublicAcls")
 	}
-	p.put("/a?acl", "private", "")
-	p.must("anonymous set private s/photos/a")
-	p.put("/a?acl", "public-read", "")
-	p.block("IgnorePublicAcls")
-	if out := p.must("anonymous get s/photos/a"); !strings.HasSuffix(out, "`private`\n") {
-		t.Errorf("while public ACLs are ignored: output: got %q, want it to end with %q", out, "`private`\n")
-	} else if p.gets("/a") {
-		t.Error("while public ACLs are ignored: an anonymous GET succeeds, want a refusal")
+	if !p.gets("/a") {
+		t.Error("commands about other paths have closed the object")
+	}
+
+	for _, path := range []string{"s/photos", "s/photos/docs", "s/photos/a"} {
+		if out := p.must("anonymous set private " + path); !strings.HasSuffix(out, "`private`\n") {
+			t.Errorf("%s: got the output %q, want it to end with %q", path, out, "`private`\n")
+		}
+	}
+	if p.gets("/a") {
+		t.Error("an anonymous GET succeeds in a private bucket, want a refusal")
+	}
+	p.fails("anonymous set download s/photos", "RestrictPublicBuckets") // the other switch has stayed
+}
+
+func TestPathOpensAFolderOrAnObjectButNoNeighbour(t *testing.T) {
+	p := newPhotos(t)
+	keys := []string{"docs/a", "docs-internal/a", "a", "a.bak"}
+	p.client.put("s/photos/docs-internal/a", "")
+	p.client.put("s/photos/a.bak", "")
+	for _, step := range [][2]string{
+		{"download s/photos/docs", "docs/a"},
+		{"download s/photos/a", "docs/a a"},
+		{"private s/photos/docs", "a"},
+		{"private s/photos/a", ""},
+		{"download s/photos/docs*", "docs/a docs-internal/a"},
+		{"download s/photos/docs", "docs/a"},
+		{"download s/photos/docs*", "docs/a docs-internal/a"},
+		{"private s/photos/docs/", ""},
+		{"download s/photos/docs*", "docs/a docs-internal/a"},
+		{"download s/photos/docs-internal", "docs/a docs-internal/a"},
+		{"private s/photos/docs", "docs-internal/a"},
+	} {
+		p.must("anonymous set " + step[0])
+		word, path, _ := strings.Cut(step[0], " ")
+		p.contains("anonymous get "+path, "is `"+word+"`")
+		got := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !p.gets("/" + key) })
+		if strings.Join(got, " ") != step[1] {
+			t.Fatalf("after %q, anyone can read %q, want %q", step[0], got, step[1])
+		}
+	}
+}
+
+func TestPathExpiresOrSharesOnlyAFolder(t *testing.T) {
+	p := newPhotos(t)
+	for path, prefix := range map[string]string{"/tmp": "tmp/", "/docs/": "docs/", " --prefix log": "log", "/in --prefix x": "in/x"} {
+		p.must("ilm rule add --expire-days 1 s/photos" + path)
+		p.contains("ilm rule ls s/photos", `prefix="`+prefix+`"`)
+	}
+	p.fails("ilm rule add --expire-days 1 s/photos/a", "--prefix 'a'")
+	p.fails("ilm rule add --expire-days 1 s/photos/logs-*", "--prefix 'logs-'")
+	p.contains("share upload -r s/photos/in", "key=in/<NAME>")
+	p.contains("share upload -r s/photos/in-*", "key=in-<NAME>")
+}
+
+func TestConcurrentChangesOfASettingAllTakeEffect(t *testing.T) {
+	p := newPhotos(t)
+	const n = 6
+	var commands sync.WaitGroup
+	for i := range n {
+		for _, command := range []string{"ilm rule add --expire-days 1", "anonymous set download"} {
+			commands.Go(func() {
+				if _, errs, code := p.run("", fmt.Sprintf("%s s/photos/f%d/", command, i)); code != 0 {
+					t.Errorf("%s: %s", command, errs)
+				}
+			})
+		}
+	}
+	commands.Wait()
+	for i := range n {
+		p.contains("ilm rule ls s/photos", fmt.Sprintf(`"f%d/"`, i))
+		p.contains("anonymous list s/photos", fmt.Sprintf("photos/f%d/* => readonly", i))
 	}
 }
 

@@ -70,10 +70,6 @@ func (s *session) newEventAddCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, err := t.GetBucketNotification(ctx, t.bucket)
-			if err != nil {
-				return err
-			}
 			rule := notification.NewConfig(arn)
 			rule.AddEvents(events...)
 			if filter.prefix != "" {
@@ -82,21 +78,27 @@ func (s *session) newEventAddCommand() *cobra.Command {
 			if filter.suffix != "" {
 				rule.AddFilterSuffix(filter.suffix)
 			}
-			exists := slices.ContainsFunc(c.QueueConfigs, func(q notification.QueueConfig) bool {
-				return q.Queue == args[0] && q.Equal(events, filter.prefix, filter.suffix)
+			return editSetting(ctx, func(ctx context.Context) error {
+				c, err := t.GetBucketNotification(ctx, t.bucket)
+				if err != nil {
+					return err
+				}
+				exists := slices.ContainsFunc(c.QueueConfigs, func(q notification.QueueConfig) bool {
+					return q.Queue == args[0] && q.Equal(events, filter.prefix, filter.suffix)
+				})
+				if exists && ignoreExisting {
+					return nil
+				}
+				errDuplicate := errors.New("there is such a rule already")
+				if exists {
+					return errDuplicate
+				}
+				if added := c.AddQueue(rule); !added { // the rule overlaps with another one
+					return errDuplicate
+				}
+				err = t.SetBucketNotification(ctx, t.bucket, c)
+				return s.printIfOK(err, "Successfully added %s\n", args[0])
 			})
-			if exists && ignoreExisting {
-				return nil
-			}
-			errDuplicate := errors.New("there is such a rule already")
-			if exists {
-				return errDuplicate
-			}
-			if added := c.AddQueue(rule); !added { // the rule overlaps with another one
-				return errDuplicate
-			}
-			err = t.SetBucketNotification(ctx, t.bucket, c)
-			return s.printIfOK(err, "Successfully added %s\n", args[0])
 		})
 	filter.addFlags(cmd.Flags())
 	cmd.Flags().BoolVarP(&ignoreExisting, "ignore-existing", "p", false, "succeed if there is such a rule")
@@ -181,18 +183,20 @@ func (s *session) newEventRemoveCommand() *cobra.Command {
 			if len(args) == 0 {
 				return t.RemoveAllBucketNotification(ctx, t.bucket)
 			}
-			c, err := t.GetBucketNotification(ctx, t.bucket)
-			if err != nil {
-				return err
-			}
-			before := len(c.QueueConfigs)
-			c.QueueConfigs = slices.DeleteFunc(c.QueueConfigs,
-				func(q notification.QueueConfig) bool { return q.Queue == args[0] })
-			if len(c.QueueConfigs) == before {
-				return fmt.Errorf("there is no rule for %s", args[0])
-			}
-			err = t.SetBucketNotification(ctx, t.bucket, c)
-			return s.printIfOK(err, "Successfully removed %s\n", args[0])
+			return editSetting(ctx, func(ctx context.Context) error {
+				c, err := t.GetBucketNotification(ctx, t.bucket)
+				if err != nil {
+					return err
+				}
+				before := len(c.QueueConfigs)
+				c.QueueConfigs = slices.DeleteFunc(c.QueueConfigs,
+					func(q notification.QueueConfig) bool { return q.Queue == args[0] })
+				if len(c.QueueConfigs) == before {
+					return fmt.Errorf("there is no rule for %s", args[0])
+				}
+				err = t.SetBucketNotification(ctx, t.bucket, c)
+				return s.printIfOK(err, "Successfully removed %s\n", args[0])
+			})
 		})
 	cmd.Flags().BoolVar(&force, "force", false, "remove all rules")
 	return cmd

@@ -14,6 +14,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 )
 
 // newLifecycleCommand returns "ilm rule add" and its older form "ilm add".
@@ -32,12 +34,23 @@ func (s *session) newRuleAddCommand() *cobra.Command {
 	var days, noncurrent, newer int
 	var prefix string
 	var markers bool
-	cmd := s.bucketCommand("add ALIAS/BUCKET[/PREFIX]", "Add a rule that deletes old objects or versions",
-		func(ctx context.Context, t target) error {
+	cmd := s.bucketCommand("add ALIAS/BUCKET[/FOLDER]", "Add a rule that deletes old objects or versions",
+		editing(func(ctx context.Context, t target) error {
 			expiresCurrent := days != 0 || markers
 			expiresNoncurrent := noncurrent != 0 || newer != 0
 			if !expiresCurrent && !expiresNoncurrent {
 				return errors.New("expected --expire-days, --noncurrent-expire-days or --expire-delete-marker")
+			}
+			if t.lacksSlash() {
+				isObject, err := t.isOnlyObject(ctx)
+				if err != nil {
+					return err
+				}
+				if isObject || strings.HasSuffix(t.key, "*") {
+					return fmt.Errorf("the path is no folder; for all names that begin so, write %s/%s --prefix %s",
+						t.alias, t.bucket, cli.ShellQuote(strings.TrimRight(t.key, "*")))
+				}
+				t.key += "/"
 			}
 			c, err := readRules(ctx, t)
 			if err != nil {
@@ -55,7 +68,7 @@ func (s *session) newRuleAddCommand() *cobra.Command {
 			c.Rules = append(c.Rules, rule)
 			err = t.SetBucketLifecycle(ctx, t.bucket, c)
 			return s.printIfOK(err, "Lifecycle configuration rule added with ID `%s` to %s.\n", rule.ID, t)
-		})
+		}))
 	f := cmd.Flags()
 	f.IntVar(&days, "expire-days", 0, "`age` at which objects are deleted, in days")
 	f.IntVar(&days, "expiry-days", 0, "older name of --expire-days")
@@ -64,7 +77,7 @@ func (s *session) newRuleAddCommand() *cobra.Command {
 	f.IntVar(&newer, "noncurrent-expire-newer", 0, "`number` of replaced versions to keep")
 	f.BoolVar(&markers, "expire-delete-marker", false,
 		"delete the delete markers of objects that have no other versions")
-	f.StringVar(&prefix, "prefix", "", "`prefix` of the keys that the rule is about")
+	f.StringVar(&prefix, "prefix", "", "`prefix` of the names that the rule is about, in the bucket or the folder")
 	return cmd
 }
 
@@ -179,7 +192,7 @@ func describeRule(r lifecycle.Rule) string {
 func (s *session) newRuleRemoveCommand() *cobra.Command {
 	var id string
 	var all, force bool
-	cmd := s.bucketCommand("rm ALIAS/BUCKET", "Remove rules", func(ctx context.Context, t target) error {
+	cmd := s.bucketCommand("rm ALIAS/BUCKET", "Remove rules", editing(func(ctx context.Context, t target) error {
 		removesOne := id != "" && !all
 		removesAll := id == "" && all
 		isAllConfirmed := removesAll && force
@@ -196,7 +209,7 @@ func (s *session) newRuleRemoveCommand() *cobra.Command {
 			return fmt.Errorf("there is no rule %q", id)
 		}
 		return t.SetBucketLifecycle(ctx, t.bucket, c)
-	})
+	}))
 	cmd.Aliases = []string{"remove"}
 	cmd.Flags().StringVar(&id, "id", "", "`id` of the rule")
 	cmd.Flags().BoolVar(&all, "all", false, "remove all rules")

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -61,7 +61,10 @@ func (s *session) move(ctx context.Context, from folder, name string, to folder,
 	if err != nil {
 		return err
 	}
-	err = from.remove(context.WithValue(ctx, ifMatchKey{}, etag), name)
+	if etag != "" {
+		ctx = context.WithValue(ctx, ifMatchKey{}, new(`"`+etag+`"`))
+	}
+	err = from.remove(ctx, name)
 	switch minio.ToErrorResponse(err).Code {
 	case minio.PreconditionFailed:
 		return fmt.Errorf("%s was overwritten during the move, and has not been deleted", name)
@@ -69,20 +72,6 @@ func (s *session) move(ctx context.Context, from folder, name string, to folder,
 		return nil
 	}
 	return err
-}
-
-// ifMatchKey is the key in a context for the ETag that an object must have in order to be deleted.
-type ifMatchKey struct{}
-
-// conditionalDeletes adds the header If-Match to deletions, for which minio-go has no option.
-type conditionalDeletes struct{ http.RoundTripper }
-
-func (t conditionalDeletes) RoundTrip(r *http.Request) (*http.Response, error) {
-	if etag, _ := r.Context().Value(ifMatchKey{}).(string); etag != "" && r.Method == http.MethodDelete {
-		r = r.Clone(r.Context())
-		r.Header.Set("If-Match", `"`+etag+`"`)
-	}
-	return t.RoundTripper.RoundTrip(r)
 }
 
 // moveFolder moves everything in a folder. Each file is deleted as soon as it has been copied.

@@ -36,6 +36,19 @@ func (t target) withSlashIfFolder(ctx context.Context, versions bool) (target, e
 	return t, ignoreClientError(err) // 404 or 403 just means that the user can see no such object
 }
 
+// isOnlyObject reports whether a path without a slash at its end names an object, and no folder that has objects.
+func (t target) isOnlyObject(ctx context.Context) (bool, error) {
+	options := minio.ListObjectsOptions{Prefix: t.key, MaxKeys: 1} // HEAD would fail for an object with SSE-C
+	for first := range t.ListObjectsIter(ctx, t.bucket, options) {
+		if first.Err != nil || first.Key != t.key {
+			return false, ignoreClientError(first.Err) // for a user who may not list, it is a folder
+		}
+		isFolder, err := t.hasKeysBelow(ctx, false /* versions */)
+		return !isFolder, err
+	}
+	return false, ctx.Err()
+}
+
 // hasKeysBelow reports whether any key begins with t's key and a slash. With versions, deleted objects count too.
 func (t target) hasKeysBelow(ctx context.Context, versions bool) (bool, error) {
 	options := minio.ListObjectsOptions{Prefix: t.key + "/", Recursive: true, WithVersions: versions, MaxKeys: 1}

@@ -21,9 +21,15 @@ func (s *session) newShareCommand() *cobra.Command {
 	var recursive bool
 	upload := s.shareCommand("upload", "Print commands with which anyone can store the objects",
 		func(ctx context.Context, t target, age time.Duration) (string, error) {
+			if recursive && t.lacksSlash() && !strings.HasSuffix(t.key, "*") {
+				t.key += "/"
+			} else if recursive {
+				t.key = strings.TrimRight(t.key, "*")
+			}
 			return curlForUpload(ctx, t, age, recursive)
 		})
-	upload.Flags().BoolVarP(&recursive, "recursive", "r", false, "allow any object whose key begins with KEY")
+	upload.Flags().BoolVarP(&recursive, "recursive", "r", false,
+		"allow any object in the folder KEY or, with a * at its end, any name that begins so")
 	return group("share", "Create URLs for people without credentials", download, upload)
 }
 
