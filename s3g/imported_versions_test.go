@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 // replicaOf returns the headers of a copy with that date, and others.
@@ -200,4 +201,20 @@ func TestCopyDoesNotInheritAChosenETag(t *testing.T) {
 			t.Errorf("the copy of %s: %s", key, got)
 		}
 	}
+}
+
+func TestImportedChangeOfTagsObeysItsConditions(t *testing.T) {
+	t.Parallel()
+	bucket := ozonetest.Start(t).Endpoint() + "/bucket"
+	expect(t, "PUT", bucket, "", 200, "")
+	stored, _ := expect(t, "PUT", bucket+"/k", "text", 200, "")
+	change := []string{"X-Amz-Copy-Source", "bucket/k", "X-Minio-Source-Replication-Request", "true",
+		"X-Amz-Tagging-Directive", "REPLACE", "X-Amz-Tagging", "class=new"}
+	for _, condition := range []string{"If-Match", "X-Amz-Copy-Source-If-Match"} {
+		expect(t, "PUT", bucket+"/k", "", 412, "PreconditionFailed", append(change, condition, `"other"`)...)
+	}
+	if _, tags := expect(t, "GET", bucket+"/k?tagging", "", 200, ""); strings.Contains(tags, "class") {
+		t.Errorf("got %s after the refusals, want no tags", tags)
+	}
+	expect(t, "PUT", bucket+"/k", "", 200, "", append(change, "If-Match", stored.Get("ETag"))...)
 }

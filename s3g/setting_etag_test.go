@@ -36,6 +36,7 @@ func TestSettingIsWrittenOnlyIfItsETagMatches(t *testing.T) {
 				t.Errorf("%s: got %d for a %s with an outdated ETag, want 412", name, status, method)
 			}
 		}
+		expect(t, "DELETE", url, "", 501, "NotImplemented", "If-None-Match", "*")
 		header, got := expect(t, "GET", url, "", 200, "")
 		if !strings.Contains(got, "true") {
 			t.Errorf("%s: got %s after the refusals, want the first document", name, got)

@@ -71,5 +71,5 @@ func (r *Request) acceptsCondition(name string) bool {
 		return isOfHTTP("") || name == "X-Amz-If-Match-Size" || name == "X-Amz-If-Match-Last-Modified-Time"
 	}
 	isOfSetting := r.Target.Level == Bucket && bucketsetting.OfQuery(r.Target.Sub).Query != ""
-	return isOfSetting && (name == "If-Match" || name == "If-None-Match")
+	return isOfSetting && name == "If-Match"
 }

@@ -147,6 +147,7 @@ export class S3 {
    * @param {ListOptions} options
    */
   async list(bucket, { prefix = '', delimiter = '', token = '', limit = maxKeys, signal, query: more } = {}) {
+    /** @type {Record<string, string>} */
     const query = { ...more, 'list-type': '2', prefix, 'max-keys': String(limit), 'ozone-milliseconds': '' };
     if (delimiter) query.delimiter = delimiter;
     if (token) query['continuation-token'] = token;

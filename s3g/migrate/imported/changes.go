@@ -1,12 +1,14 @@
 package imported
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
@@ -54,6 +56,11 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 		return s.TranslateCopyError(ref, r, err)
 	}
 	client.DependOn(r.Context(), ref, &current, client.OnContent|client.OnTags)
+	onSource := request.ReadConditions(r.Header, request.SourceConditions, r.Start)
+	failed := cmp.Or(request.FailedCondition(requested.Condition, &current), request.FailedCondition(onSource, &current))
+	if failed != "" {
+		return s3err.PreconditionFailed.WithField("Condition", failed)
+	}
 	if !maps.Equal(current.Meta.Tags, requested.Meta.Tags) {
 		if err := s.replaceTags(r, on, ref, &current, requested.Meta.Tags); err != nil {
 			return err
