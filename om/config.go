@@ -54,10 +54,9 @@ type Config struct {
 
 	CheckInterval time.Duration `conf:"mini.om.check.interval"` // 0: only on request
 
-	Secure          bool   `conf:"ozone.security.enabled"`
-	AcceptsOpenMode bool   // the status does not warn of open mode, see conf.Config.AcceptsOpenMode
-	ModeIsExplicit  bool   // see securemode.Mode
-	AdminKeyFile    string `conf:"ozone.admin.key.file"`
+	Secure         bool   `conf:"ozone.security.enabled"`
+	ModeIsExplicit bool   // see securemode.Mode
+	AdminKeyFile   string `conf:"ozone.admin.key.file"`
 	// SecretKey encrypts S3 secrets. If it is "", it is in SecretKeyFile.
 	SecretKey     string `conf:"ozone.om.s3.secret.key"`
 	SecretKeyFile string `conf:"ozone.om.s3.secret.key.file"`
@@ -148,7 +147,6 @@ func FromConf(settings *conf.Config) (Config, error) {
 	settings.Fill(&cfg) // sets the fields that have a conf tag
 
 	cfg.Raft.Memory = memory.FromConf(settings)
-	cfg.AcceptsOpenMode = settings.AcceptsOpenMode()
 	cfg.ModeIsExplicit = securemode.FromConf(settings).IsExplicit
 	cfg.History.WindowIsDefault = !settings.IsSet("mini.om.undo.window")
 	cfg.WriteSettingsXML = settings.WriteXML

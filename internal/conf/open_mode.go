@@ -10,7 +10,7 @@ import (
 // credentials, although the operator has not chosen that. An empty address stands for no listener.
 func (c *Config) CheckOpenMode(addresses ...string) error {
 	const setting = "ozone.security.enabled"
-	if c.Bool(setting) || c.AcceptsOpenMode() {
+	if c.Bool(setting) || c.IsSet(setting) || c.isPublishedOnLoopback() {
 		return nil
 	}
 	for _, address := range addresses {
@@ -29,11 +29,6 @@ func (c *Config) CheckOpenMode(addresses ...string) error {
 			"everything. Every server needs the setting, %s", address, setting, where)
 	}
 	return nil
-}
-
-// AcceptsOpenMode reports whether the operator has chosen the mode, or only the host can reach the container.
-func (c *Config) AcceptsOpenMode() bool {
-	return c.IsSet("ozone.security.enabled") || c.isPublishedOnLoopback()
 }
 
 // isPublishedOnLoopback reports whether the server runs in a container whose ports only the host can reach.

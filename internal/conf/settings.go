@@ -167,7 +167,7 @@ var keys = []Key{
 			"Removing the setting does not shorten the window."},
 	{Name: "mini.published.ip", Kind: KindString, Default: "",
 		Doc: "In a container: the IP address of the host on which the ports are published. " +
-			"With a loopback address, the status does not warn of open mode, and the log does so only once."},
+			"With a loopback address, open mode needs no `ozone.security.enabled=false`."},
 	{Name: "mini.s3g.access.log", Kind: KindBool, Default: "false", Env: "OZONE_LOG_REQUESTS",
 		Doc: "Log every S3 request at level info; otherwise only failed ones, up to 100 in ten seconds."},
 	{Name: "mini.s3g.audit.file", Kind: KindString, Default: "",
@@ -380,7 +380,8 @@ var keys = []Key{
 		Doc: "A datanode that sends no heartbeat for this long is stale: it gets no new blocks."},
 	{Name: "ozone.security.enabled", Kind: KindBool, Default: "false",
 		Doc: "Turn on secure mode. Without it the store is in open mode: every access key works and has full access. " +
-			"A store that has run in secure mode starts in open mode only if you set `false` yourself."},
+			"A server that other machines can reach, or a store that has run in secure mode, starts in open mode " +
+			"only if you set `false` yourself."},
 	{Name: "ozone.server.default.replication", Kind: KindInt, Default: "3", OneOf: []string{"1", "3"},
 		Aliases: []string{"ozone.replication"},
 		Doc:     "Number of copies of each block in a new bucket: 1 or 3."},
