@@ -27,7 +27,8 @@ func (s *Server) withAccessRules(req *ompb.Request) (*ompb.Request, error) {
 		req = proto.CloneOf(req)
 		op := req.GetUndeleteBucket()
 		return req, s.node.View(func(tx *table.Txn) (err error) {
-			op.Policy = state.Read(tx, ompb.New(&ompb.GetBucketDocument{DeletedId: op.Id, Kind: "policy"})).GetDocument()
+			stored := state.Read(tx, ompb.New(&ompb.GetBucketDocument{DeletedId: op.Id, Kind: "policy"}))
+			op.Policy = proto.CloneOf(stored.GetDocument())
 			if op.Policy == nil { // there is none, or Apply reports that there is no such bucket
 				return nil
 			}

@@ -45,7 +45,7 @@ func (c *call) overwritesAtTarget(bucket *ompb.BucketInfo, why cause, target *om
 		return false
 	}
 	marksUncovered := c.req.GetRestoreKeys().GetMarksUncovered() && FeatureLevel(c.tx) >= ompb.UncoveredVersionLevel
-	if getsAllVersions(target) || !marksUncovered && why != byImport {
+	if getsAllVersions(target) || (!marksUncovered && why != byImport) {
 		return true
 	}
 	// An undo or an import can put the version below others. A target of current objects never gets that version.
@@ -140,7 +140,7 @@ func (c *call) queueChanged(bucket *ompb.BucketInfo, target *ompb.ReplicationTar
 		return
 	}
 	// Changes to a version that has arrived by replication are sent only if the rule asks for them.
-	isReplica := arrivedByReplication(version) || version.Imported && !c.forwardsImports()
+	isReplica := arrivedByReplication(version) || (version.Imported && !c.forwardsImports())
 	if isReplica && !rule.ReplicaChanges {
 		return
 	}

@@ -61,8 +61,8 @@ func (s *Service) WithETag(setting bucketsetting.Setting, next request.Handler) 
 		}
 		matches := func(wanted string) bool { return wanted == "*" || wanted == request.Unquote(etag) }
 		if !slices.ContainsFunc(request.Etags(r.Header["If-Match"]), matches) {
-			return s3err.PreconditionFailed.With("Somebody else has changed this setting. Load it again, and repeat your change.").
-				WithField("Condition", "If-Match")
+			return s3err.PreconditionFailed.WithField("Condition", "If-Match").
+				With("Somebody else has changed this setting. Load it again, and repeat your change.")
 		}
 		return next(w, r, on)
 	}

@@ -79,7 +79,9 @@ func (b Bucket) PublicRightsToKey(key string, budget *Budget) Rights {
 
 // isPublic reports whether an anonymous request without special headers is allowed.
 func (b Bucket) isPublic(action, key string, budget *Budget) bool {
-	anonymous := Question{Action: action, Bucket: b, Key: key, Object: &Object{}, ConditionKeys: noKeys{}, Budget: budget}
+	anonymous := Question{
+		Action: action, Bucket: b, Key: key, Object: &Object{}, ConditionKeys: noKeys{}, Budget: budget,
+	}
 	return anonymous.Decide().Allowed
 }
 

@@ -64,7 +64,8 @@ func (p *editedPolicy) revoke(bucketARN, prefix string, recursive bool) {
 		if granted == prefix {
 			return true
 		}
-		return recursive && (strings.HasPrefix(pattern, prefix) || granted != "" && granted+"/" == prefix)
+		lacksOnlySlash := granted != "" && granted+"/" == prefix
+		return recursive && (strings.HasPrefix(pattern, prefix) || lacksOnlySlash)
 	}
 	for _, stmt := range p.publicAllows {
 		stmt.removePrefixes(bucketARN, isRevoked)

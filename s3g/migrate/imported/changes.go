@@ -1,7 +1,6 @@
 package imported
 
 import (
-	"cmp"
 	"maps"
 	"net/http"
 
@@ -56,10 +55,10 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 		return s.TranslateCopyError(ref, r, err)
 	}
 	client.DependOn(r.Context(), ref, &current, client.OnContent|client.OnTags)
-	onSource := request.ReadConditions(r.Header, request.SourceConditions, r.Start)
-	failed := cmp.Or(request.FailedCondition(requested.Condition, &current), request.FailedCondition(onSource, &current))
-	if failed != "" {
-		return s3err.PreconditionFailed.WithField("Condition", failed)
+	for _, condition := range []client.Condition{requested.Condition, requested.SourceCondition} {
+		if failed := request.FailedCondition(condition, &current); failed != "" {
+			return s3err.PreconditionFailed.WithField("Condition", failed)
+		}
 	}
 	if !maps.Equal(current.Meta.Tags, requested.Meta.Tags) {
 		if err := s.replaceTags(r, on, ref, &current, requested.Meta.Tags); err != nil {

@@ -124,7 +124,8 @@ func (s *session) confirmAnonymous(ctx context.Context, t target, isObject bool,
 	wanted := authz.AnonymousAccess[word]
 	wantsPrivate := wanted == authz.Rights{}
 	actual, err := s.publicAccess(ctx, t, isObject)
-	if wholeBucket := strings.TrimRight(t.key, "*") == ""; err == nil && wantsPrivate && wholeBucket && actual.ObjectACLs {
+	closesBucket := wantsPrivate && strings.TrimRight(t.key, "*") == ""
+	if err == nil && closesBucket && actual.ObjectACLs {
 		if err := s.ignorePublicACLs(ctx, t); err != nil {
 			return fmt.Errorf("the policy is set, but ACLs can still make objects public, because the bucket could "+
 				"not be made to ignore them: %w", err)
