@@ -45,6 +45,7 @@ func (c containers) create(t *testing.T, host string) {
 	args := []string{
 		"create", "--name", c.container(host), "--user", "1000:1000", "--no-healthcheck",
 		"--network", c.name, "--network-alias", host, "--hostname", host,
+		"--env", "OZONE-SITE.XML_ozone.security.enabled=false",
 		"--env", "OZONE-SITE.XML_ozone.om.address=om",
 		"--env", "OZONE-SITE.XML_ozone.metadata.dirs=/data/metadata",
 		"--env", "OZONE-SITE.XML_hdds.datanode.dir=/data/hdds",

@@ -102,6 +102,7 @@ func TestKeyRowsKeepEveryField(t *testing.T) {
 	want.Encryption, want.Acl, want.Retention, want.Appends = nil, nil, nil, nil
 	want.LegalHold, want.LegalHoldOff, want.Imported, want.Replicated = false, false, false, false
 	want.FormerId, want.ForeignEtag, want.Layout = "", false, nil
+	want.PublishedIndex = 0 // it is read together with the ACL
 	check("Head", Versions.Head(tx, moved))
 	check("DecodeHead", Versions.DecodeHead(it))
 }

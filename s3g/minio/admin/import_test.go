@@ -35,7 +35,7 @@ type store struct {
 }
 
 func newStore(t *testing.T, rootKey string) *store {
-	cluster := ozonetest.Start(t, ozonetest.Secure())
+	cluster := ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.om.bucket.public.acls", "true"))
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, rootKey, "root-password"
 	var err error
