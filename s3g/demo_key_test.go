@@ -17,6 +17,9 @@ import (
 const demoKey = "demo:YSBwdWJsaWMga2V5LCBmb3IgZGVtbyB1c2Ugb25seS4="
 
 func TestSecureModeOnlyDecryptsWithTheDemoKey(t *testing.T) {
+	if sse.DemoKeyLine() != demoKey {
+		t.Errorf("the advice names the key %s, want %s", sse.DemoKeyLine(), demoKey)
+	}
 	open := &rekeyedStore{t: t, Cluster: ozonetest.Start(t, ozonetest.Set("ozone.s3g.sse.keys", demoKey))}
 	aes := []string{sseName, "AES256"}
 	open.must("PUT", "/bucket", "")

@@ -58,7 +58,7 @@ func (c Count) describeUsed(key *ompb.KeyUse, gateways []*ompb.AnnounceGateway) 
 	}
 	switch {
 	case encryptsNewObjects(gateways, key):
-		return line + ". It encrypts new objects."
+		return line + ". It is the first key, so a rewrap does not replace it."
 	case key.VaultVersion == "" && key.Objects["SSE-KMS"] > 0:
 		return line + ". For objects with aws:kms, only a key with the same id can replace it."
 	}

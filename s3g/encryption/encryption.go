@@ -128,9 +128,10 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, spec Spec) (e clien
 		}
 	}
 	if k.mayOnlyDecrypt(&e) {
-		return e, s3err.NotImplemented.With("A secure store does not encrypt with the public demo key. " +
-			"Put a secret key before it, as in OZONE_SSE_KEYS=k1:$(openssl rand -base64 32),demo:..., " +
-			"keep a copy, and restart: see docs/guides/encryption.md.")
+		return e, s3err.NotImplemented.Withf("A secure store does not encrypt with the public demo key. "+
+			"Put a secret key before it with: echo OZONE_SSE_KEYS=k1:$(openssl rand -base64 32),%s ; keep a copy, and "+
+			"restart the server with that variable, which Compose reads from .env: see docs/guides/encryption.md.",
+			sse.DemoKeyLine())
 	}
 	return e, nil
 }
