@@ -40,14 +40,15 @@ func (g *gateway) audit(o *request.Outcome) {
 	}
 
 	// Anyone could flood the log with refused anonymous requests, and internet scanners do. So their records are
-	// rate-limited, and the log level may always hide them.
+	// rate-limited, and the log level may hide them. The exception is a public ACL without effect, because an
+	// application that relies on it gets no other hint.
 	isRefusedStranger := decision != auditAllowed && o.User() == nil
 	if isRefusedStranger && !g.strangerLogLimit.Allow(time.Now(), g.log) {
 		return
 	}
 
 	log := g.auditLog
-	if !isRefusedStranger && g.shouldOverrideLogLevel(o, decision) {
+	if (!isRefusedStranger || o.Verdict().IsUnexpected) && g.shouldOverrideLogLevel(o, decision) {
 		log = log.Level(zerolog.InfoLevel)
 	}
 	if event := log.Info(); event.Enabled() {

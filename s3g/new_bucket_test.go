@@ -4,8 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rs/zerolog"
+
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
@@ -28,8 +32,21 @@ func TestNewBucketsIgnorePublicACLs(t *testing.T) {
 		w.ok("alice", "DELETE "+bucket+"?publicAccessBlock", "")
 		w.ok("", "GET "+bucket+"/passport", "")
 	}
-	if want := "the bucket ignores public ACLs (IgnorePublicAcls)"; !strings.Contains(w.log.String(), want) {
-		t.Errorf("the log lacks %q:\n%s", want, w.log)
+
+	// At the level of "ozone server", the log has the ignored ACL, but no other denial of a stranger.
+	cfg, log := s3g.DefaultConfig(), new(syncBuffer)
+	cfg.Secure = true
+	url := serveStore(t, cfg, store, zerolog.New(log).Level(zerolog.WarnLevel))
+	w.ok("alice", "PUT /quiet", "")
+	w.ok("alice", "PUT /quiet/private", "text")
+	w.ok("alice", "PUT /quiet/logo", "text", "x-amz-acl", "public-read")
+	expect(t, "GET", url+"/quiet/private", "", 403, "AccessDenied")
+	expect(t, "GET", url+"/quiet/logo", "", 403, "AccessDenied")
+	testenv.Eventually(t, "the reason is logged", func() bool {
+		return strings.Contains(log.String(), "the bucket ignores public ACLs (IgnorePublicAcls)")
+	})
+	if strings.Contains(log.String(), "quiet/private") {
+		t.Errorf("the log has an ordinary denial:\n%s", log)
 	}
 }
 

@@ -91,7 +91,7 @@ func (o *Outcome) Verdict() Verdict {
 	v := o.verdict
 	return Verdict{
 		Op: redact.Text(v.Op), Action: redact.Text(v.Action), Resource: redact.Text(v.Resource), Caller: v.Caller,
-		Allowed: v.Allowed, Reason: redact.Text(v.Reason),
+		Allowed: v.Allowed, Reason: redact.Text(v.Reason), IsUnexpected: v.IsUnexpected,
 	}
 }
 

@@ -171,7 +171,7 @@ func (q *Question) byACL(grants []Grant, permission, what string) Decision {
 		return allow("the ACL of the %s grants %s%s", what, g.Permission, toWhom(g))
 	}
 	if ignored {
-		return deny("the ACL of the %s is public, but %s", what, ignoredACLs)
+		return Decision{Reason: "the ACL of the " + what + " is public, but " + ignoredACLs, IsUnexpected: true}
 	}
 	if q.Caller == "" && q.Bucket.IgnorePublicACLs { // an upload may have asked for a public ACL, and not got it
 		return deny("no policy grants %s to everyone, and %s", permission, ignoredACLs)

@@ -94,6 +94,8 @@ type Decision struct {
 	Allowed bool
 	Reason  string
 	Advice  string // for a caller who is denied, and who does not see the reason; usually ""
+	// IsUnexpected marks a denial that the owner has probably not intended, and that should be logged in any case.
+	IsUnexpected bool
 }
 
 func allow(format string, args ...any) Decision {
