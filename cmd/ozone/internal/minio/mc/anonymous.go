@@ -142,8 +142,9 @@ func (s *session) confirmAnonymous(ctx context.Context, t target, isObject bool,
 	if wantsPrivate && actual.ObjectACLs && !actual.OpenMode {
 		// Other folders may rely on their ACLs, so this is not for a command about one folder to decide.
 		return fmt.Errorf("the policy is set, but ACLs can still make objects public there. To ignore them in the "+
-			"whole bucket, set IgnorePublicAcls with \"aws s3api put-public-access-block\", or make all of %s/%s "+
-			"private", t.alias, t.bucket)
+			"whole bucket, run \"aws s3api put-public-access-block --bucket %[2]s --public-access-block-configuration "+
+			"IgnorePublicAcls=true\", with any other switches that it has. Or make all of %[1]s/%[2]s private, and "+
+			"open its other folders again", t.alias, t.bucket)
 	}
 	if lacksRights(actual.Rights, wanted) {
 		return fmt.Errorf("the policy is saved, but the access is `%s`, not `%s`: turn off RestrictPublicBuckets in "+
@@ -157,6 +158,9 @@ func (s *session) confirmAnonymous(ctx context.Context, t target, isObject bool,
 			accessWord(actual.PublicAccess))
 	}
 	notes += remarks(t, actual)
+	if !wantsPrivate && strings.HasSuffix(t.key, "/") { // a script may have meant an object that it uploads later
+		notes += fmt.Sprintf("This applies to the folder %s\n", t.key)
+	}
 	return s.printf("Access permission for `%s` is set to `%s`\n%s", t, word, notes)
 }
 

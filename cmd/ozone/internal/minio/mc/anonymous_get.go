@@ -152,8 +152,11 @@ func remarks(t target, public api.PublicAccess) string {
 	}
 	if custom {
 		for _, folder := range public.Folders {
-			fmt.Fprintf(&lines, "In `%s/%s/%s`, anyone can %s.\n", t.alias, t.bucket, folder.Prefix,
-				describeAccess(folder))
+			path := t.alias + "/" + t.bucket + "/" + folder.Prefix
+			if !strings.HasSuffix(path, "/") {
+				path += "*" // all names that begin so
+			}
+			fmt.Fprintf(&lines, "In `%s`, anyone can %s.\n", path, describeAccess(folder))
 		}
 	}
 	if public.ByObjectACL {
