@@ -36,6 +36,7 @@ func (c *call) planUndo(bucket *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Respon
 	if err := page.resolve(); err != nil {
 		return nil, err
 	}
+	page.ACLsWereOff = c.aclsWereOff(bucket, page.FromIndex)
 	page.assessHistory()
 	page.warnOfGapsInHistory()
 
@@ -356,7 +357,8 @@ func (u *undoPage) completeStep(step *ompb.UndoStep, cursor undoplan.Cursor, cur
 
 	if u.KeepsPrivate && !step.Restore.Delete {
 		step.Restore.PrivateSince = u.FromIndex
-		if undoplan.IsPublishedAfter(step.Version, u.FromIndex) { // a gateway authorizes the ACL that it is shown
+		if undoplan.IsPublishedAfter(step.Version, u.FromIndex, u.ACLsWereOff) {
+			// A gateway authorizes the ACL that it is shown.
 			step.Version = proto.CloneOf(step.Version)
 			step.Version.Acl = undoplan.WithoutPublicGrants(step.Version.Acl)
 		}

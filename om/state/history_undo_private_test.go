@@ -23,6 +23,12 @@ func TestUndoPublishesOnlyWhatWasPublicAtItsTime(t *testing.T) {
 	}
 	deleteKey := func(m *machine, _ string) { m.must(remove("bkt", "k")) }
 	overwrite := func(m *machine, _ string) { m.put("bkt", "k", 2) }
+	ignoreACLs := func(ignore bool) func(*machine, string) {
+		return func(m *machine, _ string) {
+			block := &ompb.PublicAccessBlock{IgnorePublicAcls: ignore}
+			m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: block}}))
+		}
+	}
 	type steps = []func(m *machine, id string)
 
 	for name, c := range map[string]struct {
@@ -35,6 +41,9 @@ func TestUndoPublishesOnlyWhatWasPublicAtItsTime(t *testing.T) {
 		"published and hidden":           {after: steps{publish, deleteKey}, hasVersions: true},
 		"published below a marker":       {after: steps{deleteKey, publish}, hasVersions: true},
 		"published below a newer object": {after: steps{overwrite, publish}, hasVersions: true},
+		"ignored then, but not now":      {before: steps{ignoreACLs(true), publish}, after: steps{deleteKey, ignoreACLs(false)}},
+		"ignored then and now":           {before: steps{ignoreACLs(true), publish}, after: steps{deleteKey}, wantPublic: true},
+		"ignored only in between":        {before: steps{publish}, after: steps{ignoreACLs(true), deleteKey, ignoreACLs(false)}, wantPublic: true},
 		"public before":                  {before: steps{publish}, after: steps{deleteKey}, wantPublic: true},
 		"public before, and tagged":      {before: steps{publish}, after: steps{tag, deleteKey}, wantPublic: true},
 		"public before, and hidden": {before: steps{publish}, after: steps{tag, deleteKey}, wantPublic: true,

@@ -428,7 +428,7 @@ func (c *call) versionToRestore(bucket *ompb.BucketInfo, step *ompb.KeyToRestore
 		version.SetLocks(nil) // the locks of the deleted bucket do not apply in this one
 	}
 
-	if bucket.PublicAccessBlock.GetBlockPublicAcls() || undoplan.IsPublishedAfter(version, step.PrivateSince) {
+	if bucket.PublicAccessBlock.GetBlockPublicAcls() || c.wasPrivate(bucket, version, step) {
 		version.Acl = undoplan.WithoutPublicGrants(version.Acl)
 	}
 	return version

@@ -16,11 +16,12 @@ func IsPublicGrant(grant *ompb.Grant) bool {
 // IsPublicACL reports whether an ACL, which may be nil, has a public grant.
 func IsPublicACL(acl *ompb.ACL) bool { return slices.ContainsFunc(acl.GetGrants(), IsPublicGrant) }
 
-// IsPublishedAfter reports whether a version, which may be nil, has a public grant that may have been added after a
-// raft index. It is false for the index 0.
-func IsPublishedAfter(version *ompb.KeyInfo, index uint64) bool {
+// IsPublishedAfter reports whether a version, which may be nil, has a public grant that may have taken effect after a
+// raft index. It is false for the index 0. aclsWereOff says that the bucket ignored public ACLs then, and no longer
+// does.
+func IsPublishedAfter(version *ompb.KeyInfo, index uint64, aclsWereOff bool) bool {
 	lastPublished := cmp.Or(version.GetPublishedIndex(), version.GetRelabelledIndex())
-	return index != 0 && lastPublished > index && IsPublicACL(version.Acl)
+	return index != 0 && (aclsWereOff || lastPublished > index) && IsPublicACL(version.GetAcl())
 }
 
 // WithoutPublicGrants returns a copy of an ACL, which may be nil, without its public grants.
