@@ -70,6 +70,16 @@ func TestUndoPublishesOnlyWhatWasPublicAtItsTime(t *testing.T) {
 	}
 }
 
+func TestUndoKeepsTheACLOfWhatIsYoungerThanItsTime(t *testing.T) {
+	m := undoMachine(t)
+	plan := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState()}
+	m.put("bkt", "k", 1)
+	m.setObjectACL("", publicACL)
+	m.must(remove("bkt", "k"))
+	m.undo(plan)
+	wantEqual(t, "public", m.isPublic(), true)
+}
+
 // Below the level, an undo works as it did, and rows do not say when they were published. Such a row is treated with
 // caution afterwards.
 func TestUndoOfWhatWasPublishedBeforeTheUpgrade(t *testing.T) {

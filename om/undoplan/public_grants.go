@@ -16,12 +16,13 @@ func IsPublicGrant(grant *ompb.Grant) bool {
 // IsPublicACL reports whether an ACL, which may be nil, has a public grant.
 func IsPublicACL(acl *ompb.ACL) bool { return slices.ContainsFunc(acl.GetGrants(), IsPublicGrant) }
 
-// IsPublishedAfter reports whether a version, which may be nil, has a public grant that may have taken effect after a
-// raft index. It is false for the index 0. aclsWereOff says that the bucket ignored public ACLs then, and no longer
-// does.
+// IsPublishedAfter reports whether a version, which may be nil, is older than a raft index, and has a public grant that
+// may have taken effect only later. It is false for the index 0. aclsWereOff says that the bucket ignored public ACLs
+// then, and no longer does.
 func IsPublishedAfter(version *ompb.KeyInfo, index uint64, aclsWereOff bool) bool {
 	lastPublished := cmp.Or(version.GetPublishedIndex(), version.GetRelabelledIndex())
-	return index != 0 && (aclsWereOff || lastPublished > index) && IsPublicACL(version.GetAcl())
+	existedThen := index != 0 && version.GetWrittenIndex() <= index
+	return existedThen && (aclsWereOff || lastPublished > index) && IsPublicACL(version.GetAcl())
 }
 
 // WithoutPublicGrants returns a copy of an ACL, which may be nil, without its public grants.
