@@ -52,6 +52,7 @@ func consoleAccess(t *testing.T, ctx context.Context) {
 	admin.expects(true, "PUT /photos", "", "x-amz-acl", "public-read-write")
 	admin.expects(true, "PUT /photos/by-acl", "", "x-amz-acl", "public-read")
 	admin.expects(true, "PUT /other", "")
+	admin.expects(true, "PUT /other/by-acl", "", "x-amz-acl", "public-read")
 	for _, key := range []string{"cat", "spare", "docs/a", "docs/old/b"} {
 		admin.expects(true, "PUT /photos/"+key, "12345")
 	}
@@ -85,6 +86,15 @@ func consoleAccess(t *testing.T, ctx context.Context) {
 }
 
 func publicFolder(b *tab, anyone sender) {
+	// Without a policy, only the ACL of an object is public. "Private" must not be shown as chosen already.
+	b.click("Buckets")
+	b.click("Settings of other")
+	b.sees("Access control lists can make single objects public.")
+	anyone.expects(true, "GET /other/by-acl", "")
+	b.within(`section[aria-label="Access"]`).click("Private")
+	b.within(`section[aria-label="Access"]`).save()
+	anyone.expects(false, "GET /other/by-acl", "")
+
 	b.click("Buckets")
 	b.sees("Public")
 	b.click("Settings of photos")
@@ -98,6 +108,7 @@ func publicFolder(b *tab, anyone sender) {
 	card.save()
 	anyone.expects(false, "GET /photos", "")
 	anyone.expects(false, "GET /photos/by-acl", "")
+	b.misses("Access control lists can make")
 	b.click("Objects")
 	b.click("docs")
 	b.sees("old")

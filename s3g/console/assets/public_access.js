@@ -28,7 +28,8 @@ export const publicBadge = access =>
 
 /** Returns fields that show the access, and save, which applies the choice. */
 export function publicForm(app, bucket, access) {
-  const current = rightsOf(access).join() || (access.More ? '' : 'none');
+  const honorsACLs = access.ObjectACLs && !access.OpenMode; // then "Private" is not what the bucket has
+  const current = rightsOf(access).join() || (access.More || honorsACLs ? '' : 'none');
   const { element, read } = radios('Access', [
     ['none', 'Private', access.Prefix ? 'Also closes the folders in it' : 'Also closes the folders in it, and ignores public access control lists'],
     ['Read', 'Anyone can download objects', 'Only with the exact name of an object'],
@@ -40,7 +41,7 @@ export function publicForm(app, bucket, access) {
   const state = isPublic(access) && h('p', {}, publicBadge(access), ' ', sentence(access),
     access.ByACL && ' The access control list of the bucket is public.');
   return {
-    fields: [state, access.Folders.map(folder), element],
+    fields: [state, honorsACLs && h('p', {}, 'Access control lists can make single objects public.'), access.Folders.map(folder), element],
     save: () => setPublic(app.s3, bucket, access.Prefix, read()),
   };
 }
