@@ -15,11 +15,30 @@ func TestEverySecretCanBeChanged(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	testenv.Need(t, "openssl")
+	t.Run("master key in a variable", func(t *testing.T) {
+		changeEverySecret(t, section(t, "guides/encryption.md", "Create the master key"))
+	})
+	t.Run("master key beside the data", func(t *testing.T) {
+		changeEverySecret(t, "```sh"+`
+OZONE_SSE_KEYS="k1:$(openssl rand -base64 32)"
+systemctl stop ozone
+for disk in /mnt/disk[1-4]; do
+  printf '%s\n' '# note: a comment is no key' "$OZONE_SSE_KEYS" > $disk/sse.key && chmod 600 $disk/sse.key
+done
+systemctl start ozone
+`+"```\n")
+	})
+}
+
+// changeEverySecret follows the guide on the production server. The text createKey gives the server a master key, and
+// leaves that key in $OZONE_SSE_KEYS.
+func changeEverySecret(t *testing.T, createKey string) {
+	t.Parallel()
 	repository := strings.Replace(ozonetest.Start(t).Endpoint(), "//", "//key:secret@", 1)
 	r := newTutorialReader(t)
 	r.do("MC_HOST_other=" + repository + " ozone mc mb other/backups")
 	r.follow("tutorials/production.md")
-	r.followText(section(t, "guides/encryption.md", "Create the master key"))
+	r.followText(createKey)
 	r.do(`until ozone mc encrypt set sse-s3 store/photos; do sleep 0.2; done
 		echo confidential | ozone mc pipe app/photos/encrypted.txt
 		mkdir ~/old && cp /mnt/disk1/{admin.key,om/secret.key} ~/old
