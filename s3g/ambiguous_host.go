@@ -39,10 +39,14 @@ func (g *gateway) refuseAmbiguousHost(r *request.Request) error {
 			_, err := g.store.GetBucket(r.Context(), client.S3Bucket(name), "")
 			locksOut := r.Op == "CreateBucket" && r.Bucket == name
 			if err == nil || locksOut {
+				domains := host[len(name)+1:]
+				if domains == "localhost" { // or Compose's gateway would count as a bucket
+					domains += ",s3g.localhost"
+				}
 				return s3err.InvalidRequest.Withf("The host name may mean the bucket %s, or the store. "+
 					"If the client puts buckets into host names, turn on its path-style addressing, "+
 					"or set ozone.s3g.domain.name=%s on the server. "+
-					"If it is the name of the store, set ozone.s3g.domain.name=%s.", name, host[len(name)+1:], host)
+					"If it is the name of the store, set ozone.s3g.domain.name=%s.", name, domains, host)
 			}
 			if status := request.Translate(r, err).Status; status >= http.StatusInternalServerError {
 				return err // the bucket may exist

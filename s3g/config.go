@@ -103,7 +103,8 @@ func (c *Config) Validate() error {
 	lacksAccessKey := c.RootAccessKey == "" && c.RootSecretKey != ""
 	if lacksSecretKey || (lacksAccessKey && c.Secure) {
 		return errors.New("s3g: an administrator needs both mini.s3g.root.access.key and mini.s3g.root.secret.key; " +
-			"the server also reads its variables OZONE_ROOT_ACCESS_KEY and OZONE_ROOT_SECRET_KEY")
+			"the server also reads its variables OZONE_ROOT_ACCESS_KEY and OZONE_ROOT_SECRET_KEY, " +
+			"which Compose takes from MINI_OZONE_ROOT_USER and MINI_OZONE_ROOT_PASSWORD in .env")
 	}
 	for _, d := range c.Domains {
 		if !isDomain(d) {

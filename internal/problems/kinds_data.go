@@ -88,8 +88,8 @@ var dataEntries = [...]Entry{{
 	Severity: Error,
 	Title:    "Keys of encrypted objects are missing",
 	Meaning:  "Objects that are encrypted with these keys cannot be read or written.",
-	Advice: Say("Find a copy of the old key file, such as sse.key.removed-* in the data folder, and add its lines " +
-		"below those of the present one (sse.key in each data folder, or ozone.s3g.sse.key.file). Then restart " +
+	Advice: Say("Find a copy of the old keys, such as sse.key.removed-* in the data folder, and add them after the " +
+		"present ones (OZONE_SSE_KEYS, ozone.s3g.sse.key.file, or sse.key in each data folder). Then restart " +
 		"the gateways."),
 }, {
 	Kind:     MetadataContradiction,

@@ -386,7 +386,7 @@ func SetManagedEncryptionHeaders(h http.Header, e *client.Encryption) {
 // checkSupportsSSES3 returns an error if the gateway does not support SSE-S3.
 func (k *Service) checkSupportsSSES3() error {
 	if k.cfg.ClusterKeys == nil {
-		return s3err.NotImplemented.With("This store has no key for server-side encryption. " +
+		return s3err.NotImplemented.With("The receiving store has no key for server-side encryption. " +
 			"Make one with: echo k1:$(openssl rand -base64 32). Keep a copy, and restart the server with the key in " +
 			"OZONE_SSE_KEYS or ozone.s3g.sse.key.file: see docs/guides/encryption.md.")
 	}

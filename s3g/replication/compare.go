@@ -31,7 +31,8 @@ const (
 )
 
 // errNotForwarded is the error of a version that has arrived by replication, for as long as a target lacks it.
-const errNotForwarded = refusal(`it has arrived here by replication, so only "ozone replicate resync" sends it`)
+const errNotForwarded = refusal(`it has arrived here by replication; unless its sender delivers it there too, ` +
+	`"ozone replicate resync" sends it`)
 
 // checkTargetHasCopy returns errNotForwarded if a resync would send the version.
 func (v *version) checkTargetHasCopy(ctx context.Context) error {

@@ -201,8 +201,9 @@ func Summary(target client.Target) string {
 		summary += "; " + target.LeftOut
 	}
 	if target.Awaited > 0 {
-		summary += fmt.Sprintf("; it lacks %s that another store has replicated to this one, "+
-			`which only "ozone replicate resync" sends`, english.Plural(int(target.Awaited), "version", ""))
+		summary += fmt.Sprintf("; it lacks %s that another store has replicated to this one: unless that store "+
+			`delivers them there too, run "ozone replicate resync"`,
+			english.Plural(int(target.Awaited), "version", ""))
 	}
 	if target.LostDeletions {
 		summary += "; it may still have versions that were deleted here"

@@ -12,12 +12,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/console/api"
 )
 
-func (s *session) getAnonymous(ctx context.Context, t target) error {
-	t, isObject, err := t.publicPath(ctx)
+func (s *session) getAnonymous(ctx context.Context, typed target) error {
+	t, isObject, err := typed.publicPath(ctx)
 	if err != nil {
 		return err
 	}
 	public, err := s.publicAccess(ctx, t, isObject)
+	if err == nil && t.key != typed.key && !public.Any() { // the name may be public although its folder is not
+		t = typed
+		public, err = s.publicAccess(ctx, t, true /* isObject */)
+	}
 	if err != nil {
 		return err
 	}

@@ -283,6 +283,10 @@ func TestPathOpensAFolderOrAnObjectButNoNeighbour(t *testing.T) {
 			t.Fatalf("after %q, anyone can read %q, want %q", step[0], got, step[1])
 		}
 	}
+	p.must("anonymous set download s/photos/a")
+	p.client.put("s/photos/a/later", "")
+	p.contains("anonymous get s/photos/a", "is `download`")
+	p.contains("anonymous get s/photos/a/", "is `private`")
 	p.contains("anonymous set download s/photos/later.txt", "the folder later.txt/")
 	p.must("anonymous set download s/photos/logs-*")
 	p.contains("anonymous get s/photos", "`s/photos/logs-*`", "`s/photos/later.txt/`")
