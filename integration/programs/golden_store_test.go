@@ -225,5 +225,8 @@ func (s *goldenStore) get(request string) goldenResponse {
 	}
 	stored := regexp.MustCompile(`^(Etag|Last-Modified|X-Amz-(Meta|Version|Object-Lock|Server-Side|Mp|Tagging))`)
 	maps.DeleteFunc(resp.Header, func(name string, _ []string) bool { return !stored.MatchString(name) })
+	if path, _, _ := strings.Cut(request, "?"); strings.Count(path, "/") == 1 {
+		resp.Header.Del("Etag") // that of a bucket's setting is computed, and not stored
+	}
 	return goldenResponse{Header: resp.Header, Body: string(resp.Body)}
 }
