@@ -8,8 +8,8 @@ import (
 )
 
 // SetPublicRights edits a bucket policy so that everyone has the given rights below a prefix. They replace the public
-// rights that the prefix had. Empty rights make the prefix private, with everything below it. For a folder such as
-// docs/, they also remove the rights of the prefix docs, which cover it.
+// rights that the prefix had. For a folder such as docs/, they also replace those of the wider prefix docs. Empty
+// rights make the prefix private, with everything below it.
 //
 // A statement stays as it is if it denies, names users, or has a condition other than a prefix. The result is nil if no
 // statement is left.
@@ -32,40 +32,32 @@ func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]b
 	return policy.finish()
 }
 
-// SetPublicRightsToName is like SetPublicRights for a name without a slash at its end, which means a folder or one
-// object, and never the other names that begin with it. Rights that were given to all those names are removed.
-func SetPublicRightsToName(document []byte, bucket, name string, isObject bool, rights Rights) ([]byte, error) {
+// SetPublicRightsToObject is like SetPublicRights for exactly one key, which needs no listing. The rights replace those
+// of the prefix and of the folder with that name.
+func SetPublicRightsToObject(document []byte, bucket, key string, rights Rights) ([]byte, error) {
 	policy, err := splitPolicy(document)
 	if err != nil {
 		return nil, err
 	}
 	makesPrivate := rights == Rights{}
-	if !makesPrivate && IsPattern(name) {
+	if !makesPrivate && IsPattern(key) {
 		return nil, malformed(PatternRefusal)
 	}
 
 	bucketARN := s3ARNPrefix + bucket
-	policy.revoke(bucketARN, name, false /* recursive */)
-	policy.revoke(bucketARN, name+"/", makesPrivate)
-	if isObject {
-		rights.List = false
-		policy.grant(bucketARN, name, "", rights)
-	} else {
-		policy.grant(bucketARN, name+"/", "*", rights)
-	}
+	policy.revoke(bucketARN, key+"/", makesPrivate)
+	rights.List = false
+	policy.grant(bucketARN, key, "", rights)
 	return policy.finish()
 }
 
-// revoke removes the public rights of a prefix. If recursive is set, it also removes those of all longer prefixes, and
-// of a folder's name without its slash. The empty prefix stands for the whole bucket.
+// revoke removes the public rights of a prefix and, for a folder, of its name without the slash. If recursive is set,
+// it also removes those of all longer prefixes. The empty prefix stands for the whole bucket.
 func (p *editedPolicy) revoke(bucketARN, prefix string, recursive bool) {
 	isRevoked := func(pattern string) bool {
 		granted := strings.TrimRight(pattern, "*")
-		if granted == prefix {
-			return true
-		}
-		lacksOnlySlash := granted != "" && granted+"/" == prefix
-		return recursive && (strings.HasPrefix(pattern, prefix) || lacksOnlySlash)
+		lacksOnlySlash := granted != "" && !strings.HasSuffix(granted, "/") && granted+"/" == prefix
+		return granted == prefix || lacksOnlySlash || (recursive && strings.HasPrefix(pattern, prefix))
 	}
 	for _, stmt := range p.publicAllows {
 		stmt.removePrefixes(bucketARN, isRevoked)

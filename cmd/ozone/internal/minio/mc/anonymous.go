@@ -67,21 +67,20 @@ func (s *session) setAnonymous(ctx context.Context, word string, paths []string)
 		return fmt.Errorf("%q is none of private, download, upload and public", word)
 	}
 	return s.eachBucket(ctx, paths, func(ctx context.Context, t target) error {
-		meant, isObject, err := t.publicPath(ctx)
+		t, isObject, err := t.publicPath(ctx)
 		if err != nil {
 			return err
+		}
+		setRights := authz.SetPublicRights
+		if isObject {
+			setRights = authz.SetPublicRightsToObject
 		}
 		err = editSetting(ctx, func(ctx context.Context) error {
 			old, err := t.GetBucketPolicy(ctx, t.bucket)
 			if err != nil {
 				return err
 			}
-			var content []byte
-			if t.lacksSlash() && !strings.HasSuffix(t.key, "*") {
-				content, err = authz.SetPublicRightsToName([]byte(old), t.bucket, t.key, isObject, access)
-			} else {
-				content, err = authz.SetPublicRights([]byte(old), t.bucket, t.key, access)
-			}
+			content, err := setRights([]byte(old), t.bucket, t.key, access)
 			if err != nil {
 				return err
 			}
@@ -90,7 +89,7 @@ func (s *session) setAnonymous(ctx context.Context, word string, paths []string)
 		if err != nil {
 			return err
 		}
-		return s.confirmAnonymous(ctx, meant, isObject, word)
+		return s.confirmAnonymous(ctx, t, isObject, word)
 	})
 }
 

@@ -270,6 +270,8 @@ func TestPathOpensAFolderOrAnObjectButNoNeighbour(t *testing.T) {
 		{"download s/photos/docs*", "docs/a docs-internal/a"},
 		{"download s/photos/docs", "docs/a"},
 		{"download s/photos/docs*", "docs/a docs-internal/a"},
+		{"download s/photos/docs/", "docs/a"},
+		{"download s/photos/docs*", "docs/a docs-internal/a"},
 		{"private s/photos/docs/", ""},
 		{"download s/photos/docs*", "docs/a docs-internal/a"},
 		{"download s/photos/docs-internal", "docs/a docs-internal/a"},
