@@ -41,7 +41,8 @@ func (q *Question) decidePast() Decision {
 	// An application may put a visitor's text into a key, and usually has far more rights than it needs.
 	if q.Past.OnlyByPath && !today.aboutHistory().isNamedByPolicy() {
 		const advice = "A path below .snapshot/ needs a policy that names " + ReadHistory + ". " +
-			"Use the key of a user who may read the bucket, and also has the policy OzoneHistoryAccess."
+			"Use the console, or --rewind of ozone mc, or the key of a user who may read the bucket and also has " +
+			"the policy OzoneHistoryAccess."
 		return Decision{Reason: "a path opens the history only if a policy names " + ReadHistory, Advice: advice}
 	}
 

@@ -23,6 +23,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/version"
 	"github.com/mini-ozone/mini-ozone/standalone"
@@ -285,6 +286,11 @@ func printStarted(w io.Writer, c *standalone.Cluster, settings *conf.Config) {
 }
 
 func printWarnings(w io.Writer, env *environment, c *conf.Config) {
+	// A browser hides the refusal from the page, so this is the only hint.
+	if c.String(secretKeySetting) == identity.MinIOSecret && !c.IsSet("mini.s3g.cors.origins") {
+		fmt.Fprintln(w, "WARNING: everybody knows this password, so only web pages on localhost can use the store. "+
+			"For other pages, choose another password, or add a CORS rule to their bucket")
+	}
 	for _, warning := range append(settingsWithoutEffect(c), env.warnings...) {
 		fmt.Fprintln(w, "WARNING:", warning)
 	}

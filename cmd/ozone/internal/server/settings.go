@@ -83,8 +83,8 @@ func requireAdministrator(c *conf.Config) error {
   export MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=...    # at least %d characters
 
 A container takes each variable in an option -e, and the systemd service in /etc/ozone/administrator.env.
-If this store or MinIO has run without them, both were "minioadmin". Then keep that name,
-or the access keys that the administrator has created stop working`, minSecretKey)
+If this store or MinIO has run without them, both were "minioadmin". Keep that name if the
+administrator has access keys. After a new password, "ozone admin status" says how to enable them again`, minSecretKey)
 }
 
 // configureTLS points the TLS settings to the files in the folder of certificates.
