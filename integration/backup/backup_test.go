@@ -695,7 +695,7 @@ func TestBucketIsRestoredWithTheRightOfTwoKeysWithTheSameID(t *testing.T) {
 	admin.Refuses("backup run --new "+dir+"/wrong -D "+wrong, "k1")
 
 	for repository, configured := range map[string]string{"/right": wrong, "/wrong": right} {
-		target := harness.StartServer(t, t.TempDir())
+		target := harness.StartServer(t, t.TempDir(), "-D", key("Q"))
 		admin.Run("backup restore "+dir+repository+" --bucket docs -e "+target.Endpoint+" -D "+configured,
 			"1 were copied")
 	}

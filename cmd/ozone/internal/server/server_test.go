@@ -239,6 +239,28 @@ func TestServe(t *testing.T) {
 	}
 }
 
+func TestWellKnownPasswordExplainsTheRefusalOfWebPages(t *testing.T) {
+	for password, wantWarning := range map[string]bool{"minioadmin": true, "12345678": false} {
+		output, err := os.CreateTemp(t.TempDir(), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &cli.Session{Err: output, Vars: []string{"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=" + password}}
+		o := options{address: "127.0.0.1:0", consoleAddress: "127.0.0.1:0"}
+		c, err := start(t.Context(), s, testConfig(t), o, []string{t.TempDir()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+		printed, err := os.ReadFile(output.Name())
+		if err != nil || strings.Contains(string(printed), "only web pages on localhost") != wantWarning {
+			t.Errorf("password %s: got %q and %v, want a warning: %t", password, printed, err, wantWarning)
+		}
+	}
+}
+
 func checkServer(t *testing.T, c *standalone.Cluster) {
 	t.Helper()
 	s3, err := minio.New(strings.TrimPrefix(c.Endpoint(), "http://"), &minio.Options{Creds: miniocredentials.NewStaticV4("admin", "12345678", "")})
