@@ -28,7 +28,7 @@ func TestExactUndoSendsTheDeletionsThatATargetHasMissed(t *testing.T) {
 			from.settle(0)
 			for key, id := range ids {
 				o := minio.RemoveObjectOptions{VersionID: id}
-				o.Internal.ReplicationRequest = true
+				o.Internal.ReplicationRequest, o.Internal.ReplicationStatus = true, minio.ReplicationStatusReplica
 				check(t, from.s3.RemoveObject(from.ctx, bucket, key, o))
 			}
 			from.settle(0)

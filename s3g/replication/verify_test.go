@@ -71,6 +71,7 @@ func TestVerifyFindsWhatNoQueueShows(t *testing.T) {
 
 			byReplication := minio.RemoveObjectOptions{VersionID: id}
 			byReplication.Internal.ReplicationRequest = true
+			byReplication.Internal.ReplicationStatus = minio.ReplicationStatusReplica
 			check(t, from.s3.RemoveObject(from.ctx, bucket, "key", byReplication))
 			from.wantVerdict("only the target has it")
 			to.remove("key", id)
