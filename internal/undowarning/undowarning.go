@@ -65,7 +65,7 @@ func (k Kind) Text(by string) string {
 	case RestoredWithPublicACL:
 		return "These objects come back with a public ACL, which they may not have had at that point in time"
 	case RestoredPrivate:
-		return "These objects come back without their public ACL, which was not in effect at that point in time"
+		return "These objects come back without their public ACL, which has not been in effect the whole time"
 	case Relabelled:
 		return "Check the tags and ACLs of these keys, which have changed since that point in time and are not undone"
 	case KeyOccupied:

@@ -11,8 +11,12 @@ import (
 // setBucket changes one property of a bucket.
 func (c *call) setBucket(b *ompb.BucketInfo, r *ompb.SetBucket) (*ompb.Response, error) {
 	recordChanges := c.watchSettings(b, bucketsetting.Names()...)
+	ignoredACLs := ignoresPublicACLs(b)
 	if err := c.changeBucket(b, r); err != nil {
 		return nil, err
+	}
+	if ignoredACLs && !ignoresPublicACLs(b) && FeatureLevel(c.tx) >= ompb.PrivateUndoLevel {
+		b.AclsSince = c.index
 	}
 	b.ModifiedNs = c.now()
 	c.putBucketSettings(b)

@@ -67,24 +67,19 @@ func (c *call) defaultRetentionIfUnchanged(bucket *ompb.BucketInfo, index uint64
 		return nil
 	}
 
-	earlier := c.settingBeforeChange(bucket, bucketsetting.ObjectLock, index)
-	if earlier != nil && !proto.Equal(earlier.GetObjectLock(), bucket.ObjectLock) {
-		return nil
+	// The changes of a setting are keyed like the past versions of an object, with the setting's name as object key.
+	it := table.SettingChanges.Iter(c.tx, table.VersionsKey(bucket.Id, bucketsetting.ObjectLock))
+	defer it.Close()
+	// Each change stores the value that it replaced, so the first change after index has the value at index. If there
+	// is no such change, the setting is still the same.
+	if it.Seek(table.PastKey(bucket.Id, bucketsetting.ObjectLock, index+1, 0 /* ordinal */)) {
+		revertRequest := table.SettingChanges.Decode(it).Before.GetProperty() // would set the old value again
+		earlier := revertRequest.GetObjectLock()
+		if !proto.Equal(earlier, bucket.ObjectLock) {
+			return nil
+		}
 	}
 	return bucket.ObjectLock
-}
-
-// settingBeforeChange returns the request that would give a setting the value that it had at a raft index, or nil if
-// the setting has not changed since.
-func (c *call) settingBeforeChange(bucket *ompb.BucketInfo, name string, index uint64) *ompb.SetBucket {
-	// The changes of a setting are keyed like the past versions of an object, with the setting's name as object key.
-	it := table.SettingChanges.Iter(c.tx, table.VersionsKey(bucket.Id, name))
-	defer it.Close()
-	// Each change stores the value that it replaced, so the first change after index has the value at index.
-	if !it.Seek(table.PastKey(bucket.Id, name, index+1, 0 /* ordinal */)) {
-		return nil
-	}
-	return table.SettingChanges.Decode(it).Before.GetProperty()
 }
 
 // settingAsRequest captures the present value of a bucket's setting, in the form of the request that would set it back

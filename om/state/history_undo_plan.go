@@ -36,7 +36,7 @@ func (c *call) planUndo(bucket *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Respon
 	if err := page.resolve(); err != nil {
 		return nil, err
 	}
-	page.ACLsWereOff = c.aclsWereOff(bucket, page.FromIndex)
+	page.ACLsSince = aclsSince(bucket, page.source)
 	page.assessHistory()
 	page.warnOfGapsInHistory()
 
@@ -357,7 +357,7 @@ func (u *undoPage) completeStep(step *ompb.UndoStep, cursor undoplan.Cursor, cur
 
 	if u.KeepsPrivate && !step.Restore.Delete {
 		step.Restore.PrivateSince = u.FromIndex
-		if undoplan.IsPublishedAfter(step.Version, u.FromIndex, u.ACLsWereOff) {
+		if undoplan.IsPublishedAfter(step.Version, u.FromIndex, u.ACLsSince) {
 			// A gateway authorizes the ACL that it is shown.
 			step.Version = proto.CloneOf(step.Version)
 			step.Version.Acl = undoplan.WithoutPublicGrants(step.Version.Acl)

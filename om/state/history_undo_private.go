@@ -1,5 +1,5 @@
-// An undo does not revert ACLs. But a version that was made public after the undo's point in time returns without its
-// public grants, so that an undo never publishes what was private then.
+// An undo does not revert ACLs. But a version returns with its public grants only if they have been in effect ever
+// since the undo's point in time, so that an undo never publishes what was private then.
 
 package state
 
@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/om/undoplan"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -31,24 +30,31 @@ func (c *call) notePublication(e *edit) {
 	}
 }
 
-// wasPrivate reports whether a version, which may be nil, has public grants that were not in effect at the time to
-// which an undo step goes back.
-func (c *call) wasPrivate(bucket *ompb.BucketInfo, version *ompb.KeyInfo, step *ompb.KeyToRestore) bool {
-	if !undoplan.IsPublicACL(version.GetAcl()) { // saves most steps the look at the settings
-		return false
-	}
-	return undoplan.IsPublishedAfter(version, step.PrivateSince, c.aclsWereOff(bucket, step.PrivateSince))
+// ignoresPublicACLs reports whether the public grants of a bucket's objects have no effect.
+func ignoresPublicACLs(bucket *ompb.BucketInfo) bool {
+	return bucket.PublicAccessBlock.GetIgnorePublicAcls() || bucket.ObjectOwnership == "BucketOwnerEnforced"
 }
 
-// aclsWereOff reports whether a bucket ignored public ACLs at a raft index, and no longer does.
-func (c *call) aclsWereOff(bucket *ompb.BucketInfo, index uint64) bool {
-	const withoutACLs = "BucketOwnerEnforced"
-	if bucket.PublicAccessBlock.GetIgnorePublicAcls() || bucket.ObjectOwnership == withoutACLs {
-		return false
+// aclsSince returns the raft index from which public ACLs count as honored, for versions that return to a bucket from
+// the history of source. That is the bucket itself, or a deleted one.
+func aclsSince(bucket, source *ompb.BucketInfo) uint64 {
+	switch {
+	case ignoresPublicACLs(bucket): // the undo publishes nothing
+		return 0
+	case ignoresPublicACLs(source):
+		return present
 	}
-	block := c.settingBeforeChange(bucket, bucketsetting.PublicAccessBlock, index).GetPublicAccessBlock()
-	ownership := c.settingBeforeChange(bucket, bucketsetting.Ownership, index).GetObjectOwnership()
-	return block.GetIgnorePublicAcls() || ownership == withoutACLs
+	return source.AclsSince
+}
+
+// wasPrivate reports whether a version, which may be nil, loses its public grants in an undo step.
+func (c *call) wasPrivate(bucket *ompb.BucketInfo, version *ompb.KeyInfo, step *ompb.KeyToRestore) bool {
+	source := bucket
+	if step.DeletedId != 0 && undoplan.IsPublicACL(version.GetAcl()) {
+		deleted, _ := c.deletedBucket(step.DeletedId) // without it, the step restores nothing
+		source = cmp.Or(deleted, bucket)
+	}
+	return undoplan.IsPublishedAfter(version, step.PrivateSince, aclsSince(bucket, source))
 }
 
 // keepUncoveredPrivate follows an undo step that has changed the current version of its key. The step may only have

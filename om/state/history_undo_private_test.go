@@ -24,10 +24,7 @@ func TestUndoPublishesOnlyWhatWasPublicAtItsTime(t *testing.T) {
 	deleteKey := func(m *machine, _ string) { m.must(remove("bkt", "k")) }
 	overwrite := func(m *machine, _ string) { m.put("bkt", "k", 2) }
 	ignoreACLs := func(ignore bool) func(*machine, string) {
-		return func(m *machine, _ string) {
-			block := &ompb.PublicAccessBlock{IgnorePublicAcls: ignore}
-			m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: block}}))
-		}
+		return func(m *machine, _ string) { m.ignoreACLs(ignore) }
 	}
 	type steps = []func(m *machine, id string)
 
@@ -43,7 +40,8 @@ func TestUndoPublishesOnlyWhatWasPublicAtItsTime(t *testing.T) {
 		"published below a newer object": {after: steps{overwrite, publish}, hasVersions: true},
 		"ignored then, but not now":      {before: steps{ignoreACLs(true), publish}, after: steps{deleteKey, ignoreACLs(false)}},
 		"ignored then and now":           {before: steps{ignoreACLs(true), publish}, after: steps{deleteKey}, wantPublic: true},
-		"ignored only in between":        {before: steps{publish}, after: steps{ignoreACLs(true), deleteKey, ignoreACLs(false)}, wantPublic: true},
+		"ignored only in between":        {before: steps{publish}, after: steps{ignoreACLs(true), deleteKey, ignoreACLs(false)}},
+		"ignored only before":            {before: steps{ignoreACLs(true), publish, ignoreACLs(false)}, after: steps{deleteKey}, wantPublic: true},
 		"public before":                  {before: steps{publish}, after: steps{deleteKey}, wantPublic: true},
 		"public before, and tagged":      {before: steps{publish}, after: steps{tag, deleteKey}, wantPublic: true},
 		"public before, and hidden": {before: steps{publish}, after: steps{tag, deleteKey}, wantPublic: true,
@@ -70,14 +68,42 @@ func TestUndoPublishesOnlyWhatWasPublicAtItsTime(t *testing.T) {
 	}
 }
 
-func TestUndoKeepsTheACLOfWhatIsYoungerThanItsTime(t *testing.T) {
-	m := undoMachine(t)
-	plan := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState()}
-	m.put("bkt", "k", 1)
-	m.setObjectACL("", publicACL)
-	m.must(remove("bkt", "k"))
-	m.undo(plan)
-	wantEqual(t, "public", m.isPublic(), true)
+func (m *machine) ignoreACLs(ignore bool) {
+	block := &ompb.PublicAccessBlock{IgnorePublicAcls: ignore}
+	m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: block}}))
+}
+
+func TestUndoJudgesWhatIsYoungerThanItsTimeByItsUpload(t *testing.T) {
+	for _, wasIgnored := range []bool{false, true} {
+		m := undoMachine(t)
+		m.ignoreACLs(true)
+		plan := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState()}
+		m.ignoreACLs(wasIgnored)
+		m.putPublic()
+		m.must(remove("bkt", "k"))
+		m.ignoreACLs(false)
+		wantEqual(t, "warning", m.warning(plan, undowarning.RestoredPrivate).GetCount() > 0, wasIgnored)
+		m.undo(plan)
+		wantEqual(t, "public", m.isPublic(), !wasIgnored)
+	}
+}
+
+func TestUndoFromADeletedBucketAsksWhetherThatHonoredACLs(t *testing.T) {
+	for _, wasIgnored := range []bool{false, true} {
+		m := undoMachine(t)
+		m.ignoreACLs(wasIgnored)
+		m.putPublic()
+		plan := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState()}
+		m.must(remove("bkt", "k"))
+		plan.DeletedId = m.must(ompb.New(&ompb.GetBucket{Ref: ref("bkt")})).GetBucket().Id
+		m.must(ompb.New(&ompb.DeleteBucket{Ref: ref("bkt")}))
+		m.must(createBucket("vol", "bkt", "alice", false))
+		m.ignoreACLs(!wasIgnored)
+		m.ignoreACLs(false)
+		wantEqual(t, "warning", m.warning(plan, undowarning.RestoredPrivate).GetCount() > 0, wasIgnored)
+		m.undo(plan)
+		wantEqual(t, "public", m.isPublic(), !wasIgnored)
+	}
 }
 
 // Below the level, an undo works as it did, and rows do not say when they were published. Such a row is treated with
@@ -86,6 +112,9 @@ func TestUndoOfWhatWasPublishedBeforeTheUpgrade(t *testing.T) {
 	for _, finalizes := range []bool{false, true} {
 		m := testMachineAtLevel(t, ompb.PrivateUndoLevel-1)
 		m.must(configureHistory(1 << 50))
+		m.ignoreACLs(true)
+		m.ignoreACLs(false)
+		wantEqual(t, "AclsSince", m.must(ompb.New(&ompb.GetBucket{Ref: ref("bkt")})).GetBucket().AclsSince, 0)
 		m.put("bkt", "k", 1)
 		plan := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState()}
 		m.setObjectACL("", publicACL)

@@ -47,7 +47,7 @@ type Undo struct {
 	DeletedBy       string // who has deleted the bucket that is being restored
 
 	Versioned       bool   // the bucket has had versioning
-	ACLsWereOff     bool   // the bucket ignored public ACLs at FromIndex, and no longer does
+	ACLsSince       uint64 // see IsPublishedAfter
 	SourceVersioned bool   // the bucket with the past has had versioning
 	Incomplete      bool   // versions of the state at FromIndex may be gone
 	EvictedUpTo     uint64 // versions that were removed up to this index may have been evicted

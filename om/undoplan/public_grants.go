@@ -16,13 +16,12 @@ func IsPublicGrant(grant *ompb.Grant) bool {
 // IsPublicACL reports whether an ACL, which may be nil, has a public grant.
 func IsPublicACL(acl *ompb.ACL) bool { return slices.ContainsFunc(acl.GetGrants(), IsPublicGrant) }
 
-// IsPublishedAfter reports whether a version, which may be nil, is older than a raft index, and has a public grant that
-// may have taken effect only later. It is false for the index 0. aclsWereOff says that the bucket ignored public ACLs
-// then, and no longer does.
-func IsPublishedAfter(version *ompb.KeyInfo, index uint64, aclsWereOff bool) bool {
-	lastPublished := cmp.Or(version.GetPublishedIndex(), version.GetRelabelledIndex())
-	existedThen := index != 0 && version.GetWrittenIndex() <= index
-	return existedThen && (aclsWereOff || lastPublished > index) && IsPublicACL(version.GetAcl())
+// IsPublishedAfter reports whether a version, which may be nil, has a public grant that has not been in effect ever
+// since a raft index, or since the version's upload if that was later. It is false for the index 0. aclsSince is the
+// index from which the bucket has honored public ACLs.
+func IsPublishedAfter(version *ompb.KeyInfo, index, aclsSince uint64) bool {
+	publicSince := max(aclsSince, cmp.Or(version.GetPublishedIndex(), version.GetRelabelledIndex()))
+	return index != 0 && publicSince > max(index, version.GetWrittenIndex()) && IsPublicACL(version.GetAcl())
 }
 
 // WithoutPublicGrants returns a copy of an ACL, which may be nil, without its public grants.

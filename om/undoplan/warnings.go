@@ -63,7 +63,7 @@ func (p *planner) warnOfChangedTagsOrACL(step *ompb.UndoStep) {
 	}
 
 	// Restoring a version with a changed ACL may publish an object that used to be private.
-	if step == nil || step.Restore.Delete || !IsPublishedAfter(step.Version, p.FromIndex, p.ACLsWereOff) {
+	if step == nil || step.Restore.Delete || !IsPublishedAfter(step.Version, p.FromIndex, p.ACLsSince) {
 		return
 	}
 	if p.KeepsPrivate {

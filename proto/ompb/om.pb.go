@@ -4244,11 +4244,13 @@ type BucketInfo struct {
 	Usage     *Usage            `protobuf:"bytes,20,opt,name=usage,proto3" json:"usage,omitempty"` // only in responses to GetBucket and ListBuckets
 	// The scheme of erasure coding that was chosen for its data: "none", "auto" or a name such as
 	// "rs-4-2-1024k". "": the default of the cluster. Data are always written with `replication` first.
-	Scheme        string       `protobuf:"bytes,200,opt,name=scheme,proto3" json:"scheme,omitempty"`
-	History       *HistoryInfo `protobuf:"bytes,220,opt,name=history,proto3" json:"history,omitempty"`                      // only in responses to GetBucket, ListBuckets, ListDeletedBuckets and UndeleteBucket
-	Fork          *Fork        `protobuf:"bytes,221,opt,name=fork,proto3" json:"fork,omitempty"`                            // set while the bucket is a fork whose keys are still being copied
-	CreatedBy     string       `protobuf:"bytes,810,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"` // the actor (see Request)
-	Revision      uint64       `protobuf:"varint,17,opt,name=revision,proto3" json:"revision,omitempty"`                    // raft index of the last change of a setting; 0: none since feature level 4
+	Scheme    string       `protobuf:"bytes,200,opt,name=scheme,proto3" json:"scheme,omitempty"`
+	History   *HistoryInfo `protobuf:"bytes,220,opt,name=history,proto3" json:"history,omitempty"`                      // only in responses to GetBucket, ListBuckets, ListDeletedBuckets and UndeleteBucket
+	Fork      *Fork        `protobuf:"bytes,221,opt,name=fork,proto3" json:"fork,omitempty"`                            // set while the bucket is a fork whose keys are still being copied
+	CreatedBy string       `protobuf:"bytes,810,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"` // the actor (see Request)
+	Revision  uint64       `protobuf:"varint,17,opt,name=revision,proto3" json:"revision,omitempty"`                    // raft index of the last change of a setting; 0: none since feature level 4
+	// The raft index at which it last stopped ignoring public ACLs. 0: it has not done so since feature level 6.
+	AclsSince     uint64 `protobuf:"varint,18,opt,name=acls_since,json=aclsSince,proto3" json:"acls_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4447,6 +4449,13 @@ func (x *BucketInfo) GetCreatedBy() string {
 func (x *BucketInfo) GetRevision() uint64 {
 	if x != nil {
 		return x.Revision
+	}
+	return 0
+}
+
+func (x *BucketInfo) GetAclsSince() uint64 {
+	if x != nil {
+		return x.AclsSince
 	}
 	return 0
 }
@@ -18878,7 +18887,7 @@ type KeyToRestore struct {
 	CopyOrder      []byte                 `protobuf:"bytes,7,opt,name=copy_order,json=copyOrder,proto3" json:"copy_order,omitempty"`           // with delete: the order of a copy from another store to remove; unless noncurrent, a delete marker replaces it
 	OnlyContent    bool                   `protobuf:"varint,8,opt,name=only_content,json=onlyContent,proto3" json:"only_content,omitempty"`    // a new version gets the content, and the past version itself returns in a later step
 	Resend         bool                   `protobuf:"varint,9,opt,name=resend,proto3" json:"resend,omitempty"`                                 // with delete: only send the removal of the past version to the targets of replication
-	// The version returns without its public grants if it has got one after this raft index. 0: it keeps them.
+	// The version keeps its public grants only if they have been in effect since this raft index. 0: it keeps them.
 	PrivateSince  uint64 `protobuf:"varint,10,opt,name=private_since,json=privateSince,proto3" json:"private_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -23673,7 +23682,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x16\n" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\"\xb5\a\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\"\xd4\a\n" +
 	"\n" +
 	"BucketInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
@@ -23708,7 +23717,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04fork\x18\xdd\x01 \x01(\v2\x0e.ozone.om.ForkR\x04fork\x12\x1e\n" +
 	"\n" +
 	"created_by\x18\xaa\x06 \x01(\tR\tcreatedBy\x12\x1a\n" +
-	"\brevision\x18\x11 \x01(\x04R\brevision\x1a<\n" +
+	"\brevision\x18\x11 \x01(\x04R\brevision\x12\x1d\n" +
+	"\n" +
+	"acls_since\x18\x12 \x01(\x04R\taclsSince\x1a<\n" +
 	"\x0eDocumentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xcc\x01\n" +
