@@ -42,3 +42,22 @@ func TestWhatACopyFromAnotherStoreQueues(t *testing.T) {
 		end()
 	}
 }
+
+func TestOnlyAResyncSettlesWhatWasLeftOutBeforeTheUpgrade(t *testing.T) {
+	m := testMachineAtLevel(t, ompb.ForwardedImportLevel-1)
+	target := m.replicate("bkt", false).target
+	id := target.Id
+	req := commit("bkt", "k", nil, block(1, 1))
+	req.Replica, req.GetCommitKey().ModifiedNs = true, 1234
+	m.must(req)
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: ompb.ForwardedImportLevel}))
+	leftOutAfter := func(change *ompb.ChangeTargets) uint64 {
+		m.must(changeTargets("bkt", change))
+		return m.must(ompb.New(&ompb.ListUnsent{BucketId: target.BucketId, Target: id})).GetUnsent().Target.LeftOut
+	}
+
+	rules := &ompb.ChangeTargets_Rules{Document: []byte("more rules"), Rules: []*ompb.ReplicationRule{
+		{Target: id}, {Target: id, Prefix: "other/", Existing: true}}}
+	wantEqual(t, "after a new rule", leftOutAfter(&ompb.ChangeTargets{Change: &ompb.ChangeTargets_Rules_{Rules: rules}}), 1)
+	wantEqual(t, "after a resync", leftOutAfter(&ompb.ChangeTargets{Target: id, Change: &ompb.ChangeTargets_Resync{Resync: true}}), 0)
+}

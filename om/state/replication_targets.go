@@ -318,7 +318,9 @@ func (c *call) startScan(target *ompb.ReplicationTarget, rules ...*ompb.Replicat
 	target.ScanEndedNs = 0
 	target.Sent = 0
 	target.SentBytes = 0
-	target.LeftOut = 0
+	if target.Resyncing || !c.forwardsImports() { // any other scan may cover only some of the rules
+		target.LeftOut = 0
+	}
 }
 
 // markTargetsUnchecked records, after a restore or a recovery, that every replication target may differ from its
