@@ -45,19 +45,24 @@ func SetPublicRightsToObject(document []byte, bucket, key string, rights Rights)
 	}
 
 	bucketARN := s3ARNPrefix + bucket
+	policy.revoke(bucketARN, key, false /* recursive */)
 	policy.revoke(bucketARN, key+"/", makesPrivate)
 	rights.List = false
 	policy.grant(bucketARN, key, "", rights)
 	return policy.finish()
 }
 
-// revoke removes the public rights of a prefix and, for a folder, of its name without the slash. If recursive is set,
-// it also removes those of all longer prefixes. The empty prefix stands for the whole bucket.
+// revoke removes the public rights of a prefix and, for a folder, of the wider prefix without the slash. If recursive
+// is set, it also removes those of all longer prefixes, and of the object with the folder's name. The empty prefix
+// stands for the whole bucket.
 func (p *editedPolicy) revoke(bucketARN, prefix string, recursive bool) {
 	isRevoked := func(pattern string) bool {
 		granted := strings.TrimRight(pattern, "*")
 		lacksOnlySlash := granted != "" && !strings.HasSuffix(granted, "/") && granted+"/" == prefix
-		return granted == prefix || lacksOnlySlash || (recursive && strings.HasPrefix(pattern, prefix))
+		if recursive {
+			return lacksOnlySlash || strings.HasPrefix(pattern, prefix)
+		}
+		return granted == prefix || (lacksOnlySlash && pattern != granted)
 	}
 	for _, stmt := range p.publicAllows {
 		stmt.removePrefixes(bucketARN, isRevoked)
@@ -154,11 +159,11 @@ func (s *minioStatement) isSimplePublicAllow() bool {
 }
 
 // removePrefixes takes folders out of a public statement. shouldRemove selects the folders; it is called with patterns
-// such as "photos/" or "photos/*". The statement must have no conditions other than those on s3:prefix.
+// such as "photos/*" or "a.txt". The statement must have no conditions other than those on s3:prefix.
 func (s *minioStatement) removePrefixes(bucketARN string, shouldRemove func(pattern string) bool) {
 	// If the statement allows listing, its folders are the values of a condition on s3:prefix.
 	for _, condition := range s.Condition {
-		remaining := slices.DeleteFunc(condition["s3:prefix"], shouldRemove)
+		remaining := slices.DeleteFunc(condition["s3:prefix"], func(p string) bool { return shouldRemove(p + "*") })
 		condition["s3:prefix"] = remaining
 		if len(remaining) == 0 {
 			// No folder may be listed any more, so empty the statement. Its actions go in the call below, because

@@ -75,6 +75,8 @@ func (s *session) setAnonymous(ctx context.Context, word string, paths []string)
 		if isObject {
 			setRights = authz.SetPublicRightsToObject
 		}
+		wider := strings.TrimSuffix(t.key, "/") + "*"
+		replacesWider := false
 		err = editSetting(ctx, func(ctx context.Context) error {
 			old, err := t.GetBucketPolicy(ctx, t.bucket)
 			if err != nil {
@@ -84,12 +86,18 @@ func (s *session) setAnonymous(ctx context.Context, word string, paths []string)
 			if err != nil {
 				return err
 			}
+			resource := ":" + t.bucket + "/" + wider + `"`
+			replacesWider = strings.Contains(old, resource) && !strings.Contains(string(content), resource)
 			return t.SetBucketPolicy(ctx, t.bucket, string(content)) // "" deletes the policy
 		})
 		if err != nil {
 			return err
 		}
-		return s.confirmAnonymous(ctx, t, isObject, word)
+		var notes string
+		if replacesWider && t.key != "" {
+			notes = fmt.Sprintf("This replaces the wider grant for %s\n", wider)
+		}
+		return s.confirmAnonymous(ctx, t, isObject, word, notes)
 	})
 }
 
@@ -115,11 +123,12 @@ func lacksRights(granted, wanted authz.Rights) bool {
 	return wanted.Write && !granted.Write
 }
 
-// confirmAnonymous checks and prints the outcome of "anonymous set". word is the requested access, such as "download".
+// confirmAnonymous checks and prints the outcome of "anonymous set", followed by notes. word is the requested access,
+// such as "download".
 //
 // That command edits only part of the bucket policy. ACLs and other statements can still grant or deny more, so we ask
 // the store what is really public, and fail if the user has not got the requested access.
-func (s *session) confirmAnonymous(ctx context.Context, t target, isObject bool, word string) error {
+func (s *session) confirmAnonymous(ctx context.Context, t target, isObject bool, word, notes string) error {
 	wanted := authz.AnonymousAccess[word]
 	wantsPrivate := wanted == authz.Rights{}
 	actual, err := s.publicAccess(ctx, t, isObject)
@@ -151,7 +160,6 @@ func (s *session) confirmAnonymous(ctx context.Context, t target, isObject bool,
 			"the saved rights", accessWord(actual.PublicAccess), word)
 	}
 
-	var notes string
 	if actual.Rights != wanted { // there are further rights, but isTooOpen tolerates them
 		notes += fmt.Sprintf("Together with the other rules of the bucket, the access is `%s`.\n",
 			accessWord(actual.PublicAccess))

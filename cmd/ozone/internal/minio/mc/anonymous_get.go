@@ -49,7 +49,10 @@ func (s *session) listAnonymous(ctx context.Context, t target) error {
 		if isPrivate := !folder.Any(); isPrivate {
 			continue
 		}
-		resource := t.bucket + "/" + folder.Prefix + "*"
+		resource := t.bucket + "/" + folder.Prefix
+		if !isObject || folder.Prefix != t.key {
+			resource += "*"
+		}
 		term := terms[accessWord(folder)]
 		if err := s.print(document{"bucket": resource, "permission": term}, "%s => %s\n", resource, term); err != nil {
 			return err

@@ -286,9 +286,16 @@ func TestPathOpensAFolderOrAnObjectButNoNeighbour(t *testing.T) {
 		}
 	}
 	p.must("anonymous set download s/photos/a")
+	p.contains("anonymous list s/photos/a", "photos/a => readonly")
 	p.client.put("s/photos/a/later", "")
 	p.contains("anonymous get s/photos/a", "is `download`")
 	p.contains("anonymous get s/photos/a/", "is `private`")
+	p.must("anonymous set download s/photos/a/")
+	if !p.gets("/a") || !p.gets("/a/later") {
+		t.Error("the folder and the object of the same name are not both public")
+	}
+	p.must("anonymous set download s/photos/docs*")
+	p.contains("anonymous set download s/photos/docs/", "replaces the wider grant for docs*")
 	p.contains("anonymous set download s/photos/later.txt", "the folder later.txt/")
 	p.must("anonymous set download s/photos/logs-*")
 	p.contains("anonymous get s/photos", "`s/photos/logs-*`", "`s/photos/later.txt/`")
