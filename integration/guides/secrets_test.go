@@ -18,15 +18,17 @@ func TestEverySecretCanBeChanged(t *testing.T) {
 	t.Run("master key in a variable", func(t *testing.T) {
 		changeEverySecret(t, section(t, "guides/encryption.md", "Create the master key"))
 	})
-	t.Run("master key beside the data", func(t *testing.T) {
-		changeEverySecret(t, "```sh"+`
+	const besideTheData = "```sh" + `
 OZONE_SSE_KEYS="k1:$(openssl rand -base64 32)"
 systemctl stop ozone
 for disk in /mnt/disk[1-4]; do
   printf '%s\n' '# note: a comment is no key' "$OZONE_SSE_KEYS" > $disk/sse.key && chmod 600 $disk/sse.key
 done
-systemctl start ozone
-`+"```\n")
+`
+	const start = "systemctl start ozone\n```\n"
+	t.Run("master key beside the data", func(t *testing.T) { changeEverySecret(t, besideTheData+start) })
+	t.Run("master key in both places", func(t *testing.T) {
+		changeEverySecret(t, besideTheData+`echo "OZONE_SSE_KEYS=\"$OZONE_SSE_KEYS\"" >> /etc/ozone/ozone.env`+"\n"+start)
 	})
 }
 

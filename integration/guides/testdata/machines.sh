@@ -35,7 +35,7 @@ start_service() {
 		case $name in
 		ExecStart) command=${value% \$MINIO_OPTS} ;; # no guide sets options
 		Environment) variables+=("$value") ;;
-		EnvironmentFile) while read -r line; do variables+=("$line"); done < <(grep '^[A-Z]' "${value#-}") ;;
+		EnvironmentFile) while read -r line; do variables+=("${line//\"/}"); done < <(grep '^[A-Z]' "${value#-}") ;;
 		esac
 	done <<<"$(package_file "$1.service")"
 	in_background "$1" env -i "${variables[@]}" $command
