@@ -70,6 +70,9 @@ func consoleAccess(t *testing.T, ctx context.Context) {
 	b.shot("access-overview")
 	publicFolder(b, anyone)
 	sharedLink(b, c.Endpoint())
+	// The keys must be unable to publish even where ACLs take effect. The bucket's own public ACL is gone for good.
+	admin.expects(true, "DELETE /photos?publicAccessBlock", "")
+	anyone.expects(false, "GET /photos", "")
 	reader := bucketKeys(b, admin, anyone)
 	b.click("admin")
 	b.sees("Expires on")

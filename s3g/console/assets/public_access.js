@@ -2,7 +2,7 @@
 
 import { ask, h, radios } from './dom.js';
 import { endpoint } from './s3.js';
-import { build, parse, text } from './xml.js';
+import { build, children, parse, text } from './xml.js';
 
 const verbs = { List: 'list', Read: 'download', Write: 'upload' };
 const rightsOf = access => Object.keys(verbs).filter(right => access[right]);
@@ -50,7 +50,8 @@ export function publicForm(app, bucket, access) {
 async function setPublic(s3, bucket, prefix, rights) {
   const proposal = await publicAccess(s3, bucket, prefix, { propose: rights });
   await s3.setDocument({ bucket }, 'policy', proposal.Policy, proposal.PolicyETag);
-  if (!prefix && (proposal.ByACL || rights === 'none' && proposal.ObjectACLs)) await ignorePublicACLs(s3, bucket);
+  if (proposal.ByACL && !prefix) await removePublicGrants(s3, bucket);
+  if (proposal.ObjectACLs && !prefix && rights === 'none') await ignorePublicACLs(s3, bucket);
   const result = await publicAccess(s3, bucket, prefix);
   if (rights === 'none' ? isPublic(result) : rightsOf(result).join() !== rights) {
     throw new Error('Saved, but the rules of a folder above or of the bucket lead to another result: ' +
@@ -60,6 +61,14 @@ async function setPublic(s3, bucket, prefix, rights) {
     throw new Error('Saved, but access control lists can still make objects in this folder public. ' +
       'To ignore them, make the whole bucket private in its settings.');
   }
+}
+
+async function removePublicGrants(s3, bucket) {
+  const acl = parse(await s3.document({ bucket }, 'acl'));
+  for (const grant of children(children(acl, 'AccessControlList')[0], 'Grant')) {
+    if (text(grant, 'Grantee', 'URI').endsWith('/AllUsers')) grant.remove();
+  }
+  await s3.setDocument({ bucket }, 'acl', new XMLSerializer().serializeToString(acl));
 }
 
 /**
