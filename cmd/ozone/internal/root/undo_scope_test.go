@@ -160,7 +160,7 @@ func TestPreviewNamesObjectsThatLoseTheirPublicACL(t *testing.T) {
 	public := client.ACL{Grants: []client.Grant{{URI: identity.AllUsers, Permission: "READ"}}}
 	w.must(w.c.SetObjectACL(w.as("thief"), w.key("secret"), public, ""))
 	w.deleteAll("thief", "private", "secret")
-	w.ozone("undo photos --at before --dry-run", "", 0, "without their public ACL", "point in time: secret.")
+	w.ozone("undo photos --at before --dry-run", "", 0, "without their public ACL", "the whole time: secret.")
 }
 
 func TestUndoFailsForAMistypedUser(t *testing.T) {
