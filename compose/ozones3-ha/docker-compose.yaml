@@ -38,7 +38,6 @@ services:
     build: # the image of all services, if it does not exist yet
       context: ../..
       dockerfile: compose/Dockerfile
-      args: [GO_IMAGE]
     command: [om]
     environment:
       <<: *published

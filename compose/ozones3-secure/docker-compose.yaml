@@ -34,7 +34,6 @@ services:
     build: # the image of all services, if it does not exist yet
       context: ../..
       dockerfile: compose/Dockerfile
-      args: [GO_IMAGE]
     command: [om]
     ports: ["9874:9874"]
     working_dir: /root

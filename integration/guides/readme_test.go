@@ -53,7 +53,9 @@ func TestReadmeWithOnlyDocker(t *testing.T) {
 		_ = exec.Command("docker", "image", "prune", "--force", "--filter", "label="+goImageLabel).Run()
 	})
 	n := newNewcomer(t)
-	n.env = append(n.env, "GO_IMAGE="+goImage(t))
+	substitute := goImage(t)
+	n.shell(`sed -i 's|docker.io/library/golang:[0-9.]*|` + substitute + `|' compose/Dockerfile`)
+	n.shell("grep -F " + substitute + " compose/Dockerfile") // or the build would ask a registry
 	n.shell(fmt.Sprintf("grep -Fx %q README.md; grep -F %q README.md", start, prefix))
 	n.shell(start)
 	n.follow("README.md", "bin/ozone", "cd compose/ozones3 && </dev/null "+strings.Replace(prefix, "exec", "exec -T", 1))
