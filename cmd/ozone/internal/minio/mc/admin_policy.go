@@ -78,9 +78,10 @@ func (s *session) newEntitiesCommand() *cobra.Command {
 			return s.print(document{"result": out}, "%s", text.String())
 		})
 	f := cmd.Flags()
-	f.StringSliceVarP(&users, "user", "u", nil, "only these `users`")
-	f.StringSliceVarP(&groups, "group", "g", nil, "only these `groups`")
-	f.StringSliceVarP(&policies, "policy", "p", nil, "only these `policies`")
+	// Names can contain commas, so these are no lists.
+	f.StringArrayVarP(&users, "user", "u", nil, "only this `user`; can be repeated")
+	f.StringArrayVarP(&groups, "group", "g", nil, "only this `group`; can be repeated")
+	f.StringArrayVarP(&policies, "policy", "p", nil, "only this `policy`; can be repeated")
 	return cmd
 }
 

@@ -104,11 +104,33 @@ func (q *filter) matcher(now time.Time) (func(name string, e entry) bool, error)
 // wildcards returns a regular expression that matches a whole name against any of the patterns. In a pattern, ? stands
 // for one character, and * for any text, including slashes.
 func wildcards(patterns ...string) *regexp.Regexp {
-	const separator = "\n" // unlike "|", it passes through QuoteMeta unchanged
-	quoted := regexp.QuoteMeta(strings.Join(patterns, separator))
-	alternatives := strings.NewReplacer(`\*`, ".*", `\?`, ".", separator, "|").Replace(quoted)
-	return regexp.MustCompile("^(" + alternatives + ")$")
+	var alternatives []string
+	for _, pattern := range patterns {
+		quoted := regexp.QuoteMeta(string([]rune(pattern))) // a byte that is not UTF-8 becomes U+FFFD, as in names
+		alternatives = append(alternatives, strings.NewReplacer(`\*`, ".*", `\?`, ".").Replace(quoted))
+	}
+	return regexp.MustCompile("(?s)^(" + strings.Join(alternatives, "|") + ")$")
 }
+
+// listedPatterns returns what the patterns would match if their commas separated patterns. A command refuses a file
+// that only this reading excludes, because it would upload or delete what the user means to protect.
+func listedPatterns(patterns []string) *regexp.Regexp {
+	var parts []string
+	for _, pattern := range patterns {
+		if !strings.Contains(pattern, ",") {
+			continue
+		}
+		for part := range strings.SplitSeq(pattern, ",") {
+			if part = strings.TrimSpace(part); strings.Trim(part, "*") != "" { // nobody lists *, so *,v is no list
+				parts = append(parts, part)
+			}
+		}
+	}
+	return wildcards(parts...)
+}
+
+var errListOfPatterns = errors.New("only a part of a pattern matches this name: " +
+	"repeat the flag for several patterns, or write ? for a comma within one")
 
 func (s *session) newFindCommand() *cobra.Command {
 	var conditions filter
@@ -119,7 +141,7 @@ func (s *session) newFindCommand() *cobra.Command {
 	f.Var((*nonEmpty)(&conditions.name), "name", "`pattern` of the names, such as *.jpg")
 	f.Var((*nonEmpty)(&conditions.path), "path", "`pattern` of the paths, such as */2026/*.jpg")
 	f.Var((*nonEmpty)(&conditions.regex), "regex", "regular `expression` that the paths contain")
-	f.StringSliceVar(&conditions.exclude, "ignore", nil, "`pattern` of paths to omit")
+	f.StringArrayVar(&conditions.exclude, "ignore", nil, "`pattern` of paths to omit; can be repeated")
 	conditions.addAges(f)
 	f.Var((*nonEmpty)(&conditions.larger), "larger", "`size`, such as 10MiB")
 	f.Var((*nonEmpty)(&conditions.smaller), "smaller", "`size`, such as 10MiB")
@@ -136,6 +158,7 @@ func (s *session) runFind(ctx context.Context, startPaths []string, conditions *
 		return err
 	}
 	ignored := wildcards(conditions.exclude...) // the patterns of --ignore
+	listed := listedPatterns(conditions.exclude)
 
 	visit := func(ctx context.Context, t target, object minio.ObjectInfo) error {
 		fullPath := t.alias + "/" + t.bucket + "/" + object.Key
@@ -147,6 +170,9 @@ func (s *session) runFind(ctx context.Context, startPaths []string, conditions *
 		// path, such as alias/bucket/tmp/*.
 		if matchesEitherPath(ignored, fullPath, startPaths) {
 			return nil
+		}
+		if matchesEitherPath(listed, fullPath, startPaths) {
+			return fmt.Errorf("%s: %w", fullPath, errListOfPatterns)
 		}
 		if program != "" {
 			return s.execute(ctx, program, fullPath)

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -53,7 +54,7 @@ func (s *session) newMirrorCommand() *cobra.Command {
 	f.BoolVar(&m.overwrite, "overwrite", false, "replace files that differ in size or are older")
 	f.BoolVar(&m.remove, "remove", false, "delete files that the source does not have")
 	f.BoolVarP(&m.watch, "watch", "w", false, "go on, and copy changes of the source")
-	f.StringSliceVar(&m.exclude, "exclude", nil, "`pattern` of the names of files to omit, such as *.tmp")
+	f.StringArrayVar(&m.exclude, "exclude", nil, "`pattern` of the files to omit, such as *.tmp; can be repeated")
 	f.StringVar(&region, "region", "", "`region` of the bucket of the target, if it is created")
 	addDryRun(f, &m.dryRun)
 	m.addAges(f)
@@ -95,6 +96,7 @@ type mirrorPass struct {
 	flags    *mirroring
 	from, to folder
 	wanted   func(name string, e entry) bool
+	listed   *regexp.Regexp // see listedPatterns
 
 	onlyInTarget     map[string]entry // the files of the target that have not been seen in the source so far
 	unusableInTarget skippedFiles     // such as dangling links
@@ -110,7 +112,10 @@ func (s *session) mirror(ctx context.Context, from, to folder, flags *mirroring)
 	if err != nil {
 		return err
 	}
-	pass := &mirrorPass{session: s, flags: flags, from: from, to: to, wanted: wanted, localFiles: localFiles{}}
+	pass := &mirrorPass{
+		session: s, flags: flags, from: from, to: to, wanted: wanted, listed: listedPatterns(flags.exclude),
+		localFiles: localFiles{},
+	}
 	if pass.onlyInTarget, pass.unusableInTarget, err = listFiles(ctx, to); err != nil {
 		return err
 	}
@@ -147,6 +152,9 @@ func (p *mirrorPass) visit(ctx context.Context, name string, source entry) error
 	delete(p.onlyInTarget, targetName) // even for an unwanted file, so that --remove keeps its counterpart
 	if !p.wanted(name, source) {
 		return nil
+	}
+	if p.listed.MatchString(name) {
+		return errListOfPatterns
 	}
 
 	if err := p.localFiles.claim(p.to, name); err != nil {
@@ -331,9 +339,13 @@ func (s *session) removeExtra(ctx context.Context, to folder, extra map[string]e
 	if err != nil {
 		return err
 	}
+	listed := listedPatterns(m.exclude)
 	for _, name := range slices.Sorted(maps.Keys(extra)) {
 		if !mayRemove(name, extra[name]) {
 			continue
+		}
+		if listed.MatchString(name) {
+			return fmt.Errorf("%s: %w", name, errListOfPatterns)
 		}
 		verb := "Would remove"
 		if !m.dryRun {
