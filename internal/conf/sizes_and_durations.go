@@ -71,7 +71,7 @@ func durationUnit(name string) time.Duration {
 	switch name {
 	case "ns":
 		return time.Nanosecond
-	case "us", "µs":
+	case "us", "µs", "μs": // the micro sign, and the Greek letter
 		return time.Microsecond
 	case "ms":
 		return time.Millisecond
@@ -83,8 +83,10 @@ func durationUnit(name string) time.Duration {
 		return time.Hour
 	case "d", "day", "days":
 		return 24 * time.Hour
-	case "week", "weeks":
+	case "w", "week", "weeks":
 		return 7 * 24 * time.Hour
+	case "y", "year", "years": // as in MinIO's client
+		return 365 * 24 * time.Hour
 	}
 	return 0
 }

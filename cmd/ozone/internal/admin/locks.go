@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/typedtime"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -128,15 +128,15 @@ func setPeriod(opts *client.ReleaseOptions, since, until string) (err error) {
 		return nil
 	}
 
-	usageErr := cli.Usagef(`--until needs a time between --since and now, such as 10:05 or "3h ago"`)
-	end, ok := sh.ParseTime(until, time.Now())
-	if !ok || end.Unix() <= 0 { // om receives a Unix time, in which 0 means "not set"
-		return usageErr
+	end, err := typedtime.Parse(until, time.Now())
+	if err != nil {
+		return cli.Usagef("--until: %v", err)
 	}
+	isSet := end.Unix() > 0 // om receives a Unix time, in which 0 means "not set"
 	// An end slightly in the future does no harm, so only a date that is clearly wrong is rejected.
 	tomorrow := time.Now().AddDate(0, 0, 1)
-	if !end.After(opts.Since) || end.After(tomorrow) {
-		return usageErr
+	if !isSet || !end.After(opts.Since) || end.After(tomorrow) {
+		return cli.Usagef(`--until needs a time between --since and now, such as 10:05 or "3h ago"`)
 	}
 	opts.Until = end
 	return nil

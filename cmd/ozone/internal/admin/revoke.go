@@ -12,7 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/admin/compromise"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/typedtime"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
@@ -57,8 +57,11 @@ puts the earlier value back. Nothing is reverted or deleted. The command fails w
 
 // parseSince returns the value of --since, or a usage error unless that is a time in the past.
 func parseSince(text string) (time.Time, error) {
-	since, ok := sh.ParseTime(text, time.Now())
-	isValid := ok && since.Unix() > 0
+	since, err := typedtime.Parse(text, time.Now())
+	if err != nil && !errors.Is(err, typedtime.ErrNoTime) {
+		return since, cli.Usagef("--since: %v", err)
+	}
+	isValid := err == nil && since.Unix() > 0
 	if !isValid || since.After(time.Now()) {
 		return since, cli.Usagef(`--since needs a time before the compromise, ` +
 			`such as 10:05, "yesterday 22:00" or "3h ago"`)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/admin/compromise"
@@ -125,21 +126,24 @@ func (r *revocation) locksOfSuspectsClearedAt(ctx context.Context, bucket client
 // releaseCommand returns the command line that reverts what a stolen credential has done to object locks between
 // r.since and end. A zero end leaves the period open.
 func (r *revocation) releaseCommand(user, accessKey string, end time.Time) string {
-	var selector string
-	if r.plan.IsSuspectKey(accessKey) {
-		selector = cli.ShellQuote(accessKey)
-	} else {
+	command := "ozone admin locks release"
+	name := accessKey
+	if !r.plan.IsSuspectKey(accessKey) {
 		// The thief had no key, or only a session. A session's changes are recorded under the session's user, but with
 		// the key that began the session. Selecting by that key would also revert the changes of the key's innocent
 		// owner.
-		selector = "--user " + cli.ShellQuote(user)
+		command += " --user"
+		name = user
 	}
 
-	command := "ozone admin locks release " + selector + " --since " + r.since.Format(time.RFC3339Nano)
+	period := " --since " + r.since.Format(time.RFC3339Nano)
 	if !end.IsZero() {
-		command += " --until " + end.Format(time.RFC3339Nano)
+		period += " --until " + end.Format(time.RFC3339Nano)
 	}
-	return command
+	if strings.HasPrefix(name, "-") { // other names need no "--", after which the operator could not add --yes
+		return command + period + " -- " + cli.ShellQuote(name)
+	}
+	return command + " " + cli.ShellQuote(name) + period
 }
 
 // warnOfEarlierChanges returns a warning if the stolen credential also made changes before --since. Operators tend to

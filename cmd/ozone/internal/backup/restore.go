@@ -19,7 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/typedtime"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -157,13 +157,7 @@ func (r *restoring) checkOptions() error {
 	return nil
 }
 
-func parseTime(text string) (time.Time, error) {
-	t, ok := sh.ParseTime(text, time.Now())
-	if !ok {
-		return t, errors.New(`use a time such as 10:05, "yesterday 18:00" or "2026-12-24 18:00"`)
-	}
-	return t, nil
-}
+func parseTime(text string) (time.Time, error) { return typedtime.Parse(text, time.Now()) }
 
 // isForCluster reports whether the new store is a cluster. The user then names only om's directory, with --om-dir. For
 // a store on one machine, the user names data folders instead.

@@ -37,6 +37,9 @@ settings.
 		if err != nil {
 			return err
 		}
+		if err := resolveNames(ctx, c, a.BucketRef(), &o.At); err != nil {
+			return err
+		}
 		o.Volume = to.Volume
 		o.Bucket = to.Bucket
 		o.S3 = to.Volume == cli.S3Volume

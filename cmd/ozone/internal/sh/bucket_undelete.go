@@ -31,6 +31,9 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
   ozone sh bucket undelete s3v/photos --merge`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			u.store = c
+			if err := takeAsTime(&u.options.At); err != nil { // a bucket with snapshots cannot have been deleted
+				return err
+			}
 			deleted, err := deletedBuckets(ctx, c, a, id)
 			if err != nil {
 				return adviseIfBucketExists(ctx, c, a, err)

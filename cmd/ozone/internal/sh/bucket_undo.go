@@ -6,13 +6,11 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 )
@@ -210,27 +208,21 @@ func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error 
 }
 
 // resolveSnapshot checks the value of --at or --until if it was parsed as the name of a snapshot, as any single word
-// is. If the bucket has no such snapshot, but the word is a duration such as 5m, *pointInTime becomes "5m ago".
+// is. If the bucket has no such snapshot, but the word is a date or an age such as 5m, *pointInTime becomes that time.
 func (u *undo) resolveSnapshot(ctx context.Context, flag string, pointInTime *client.PointInTime) error {
-	name := pointInTime.Snapshot
-	if name == "" {
+	if pointInTime.Snapshot == "" {
 		return nil
 	}
-	all, err := u.store.ListSnapshots(ctx, u.bucket.Ref())
-	if err != nil {
+	exists, err := hasSnapshot(ctx, u.store, u.bucket.Ref(), pointInTime.Snapshot)
+	if err != nil || exists {
 		return err
 	}
-	if slices.ContainsFunc(all, func(s client.Snapshot) bool { return s.Name == name }) {
-		return nil
+	if err := takeAsTime(pointInTime); err != nil || pointInTime.Snapshot == "" {
+		return err
 	}
-	span, err := conf.ParseDuration(name)
-	if err != nil {
-		return ozerr.New(ozerr.SnapshotNotFound,
-			`%s needs a time such as 10:05 or "15m ago", or a snapshot: bucket %s has no snapshot %q`,
-			flag, u.bucket.Name, name)
-	}
-	*pointInTime = client.PointInTime{Time: time.Now().Add(-span).Truncate(time.Second)}
-	return nil
+	return ozerr.New(ozerr.SnapshotNotFound,
+		`%s needs a time such as 10:05 or "15m ago", or a snapshot: bucket %s has no snapshot %q`,
+		flag, u.bucket.Name, pointInTime.Snapshot)
 }
 
 // previewLength is the number of keys that are listed before the question.

@@ -1,33 +1,42 @@
 package sh
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/typedtime"
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // pointInTimeHelp says how points in time are written.
-const pointInTimeHelp = `A point in time can also be the name of a snapshot. Times without a zone are local:
+const pointInTimeHelp = `A point in time can also be the name of a snapshot. Times without a zone are local, and a date
+means the beginning of that day:
 
-  10:05  10:05:30  "yesterday 18:00"  "15m ago"  "2 hours ago"  "2026-12-22 10:05"  2026-12-22T10:05:00Z`
+  10:05  "yesterday 18:00"  "2 hours ago"  15m  2026-12-22  "2026-12-22 10:05"  2026-12-22T10:05:00Z`
 
-// parsePointInTime reads a time as people type it, or the name of a snapshot. Times of day and dates are in the
-// zone of now. Text with a colon or a space is never a name.
+// parsePointInTime reads a time, or the name of a snapshot. Text with a colon, a space or a slash is never a name. A
+// word such as 2026-12-22 or 15m can be both, and is taken for a name until resolveNames has looked for the snapshot.
 func parsePointInTime(text string, now time.Time) (client.PointInTime, error) {
-	if text != "" && !strings.ContainsAny(text, ": ") {
-		return client.ParsePointInTime(text), nil // a snapshot, or a position in om's log such as @1207
+	if word := usertext.Trim(text); word != "" && !strings.ContainsAny(word, ": /") {
+		return client.ParsePointInTime(word), nil // a snapshot, or a position in om's log such as @1207
 	}
-	t, ok := ParseTime(strings.TrimSpace(text), now)
+	return parsePastTime(text, now)
+}
+
+func parsePastTime(text string, now time.Time) (client.PointInTime, error) {
+	t, err := typedtime.Parse(text, now)
 	switch {
-	case !ok || t.IsZero():
-		return client.PointInTime{}, errors.New(
-			`use a time such as 10:05, "15m ago" or 2026-12-22T10:05:00Z, or a snapshot`)
+	case errors.Is(err, typedtime.ErrNoTime):
+		return client.PointInTime{}, errNoPointInTime
+	case err != nil:
+		return client.PointInTime{}, err
 	case t.After(now):
 		// "18:00" at noon is not taken for yesterday, because the user more often thinks of another time zone.
 		return client.PointInTime{}, errors.New("this is in the future: here it is " + localTime(now) +
@@ -36,36 +45,44 @@ func parsePointInTime(text string, now time.Time) (client.PointInTime, error) {
 	return client.PointInTime{Time: t}, nil
 }
 
-// ParseTime reads a time as people type it, such as "10:05", "yesterday 18:00" or "2 hours ago".
-func ParseTime(text string, now time.Time) (time.Time, bool) {
-	if span, ok := strings.CutSuffix(text, " ago"); ok {
-		d, err := conf.ParseDuration(span)
-		return now.Add(-d), err == nil
-	}
-	day := now.Day()
-	clock, yesterday := strings.CutPrefix(strings.TrimPrefix(text, "today "), "yesterday ")
-	if yesterday {
-		day--
-	}
-	for _, layout := range [...]string{"15:04", "15:04:05"} {
-		if t, err := time.Parse(layout, clock); err == nil {
-			h, m, s := t.Clock()
-			return time.Date(now.Year(), now.Month(), day, h, m, s, t.Nanosecond(), now.Location()), true
+var errNoPointInTime = errors.New(`use a time such as 10:05, "15m ago" or 2026-12-22T10:05:00Z, or a snapshot`)
+
+// resolveNames turns each name that reads as a time into that time, unless the bucket has such a snapshot.
+func resolveNames(ctx context.Context, c cli.Cluster, bucket client.BucketRef, points ...*client.PointInTime) error {
+	for _, point := range points {
+		if _, err := typedtime.Parse(point.Snapshot, time.Now()); errors.Is(err, typedtime.ErrNoTime) {
+			continue
+		}
+		exists, err := hasSnapshot(ctx, c, bucket, point.Snapshot)
+		if err == nil && !exists {
+			err = takeAsTime(point)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	for _, layout := range [...]string{time.RFC3339, time.DateTime, localLayout, "2006-01-02 15:04",
-		"2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02T15:04Z07:00"} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return t, true
-		}
-	}
-	return time.Time{}, false
+	return nil
 }
 
-const localLayout = "2006-01-02 15:04:05 -07:00"
+func hasSnapshot(ctx context.Context, c cli.Cluster, bucket client.BucketRef, name string) (bool, error) {
+	all, err := c.ListSnapshots(ctx, bucket)
+	return slices.ContainsFunc(all, func(s client.Snapshot) bool { return s.Name == name }), err
+}
+
+// takeAsTime replaces a name that no snapshot has with the time that it reads as, if any.
+func takeAsTime(point *client.PointInTime) error {
+	past, err := parsePastTime(point.Snapshot, time.Now())
+	if errors.Is(err, errNoPointInTime) {
+		return nil
+	} else if err != nil {
+		return cli.Usagef("invalid point in time %q: %v", point.Snapshot, err)
+	}
+	*point = client.PointInTime{Time: past.Time.Truncate(time.Second)}
+	return nil
+}
 
 // localTime formats a time for people, in a form that parsePointInTime reads.
-func localTime(t time.Time) string { return t.Format(localLayout) }
+func localTime(t time.Time) string { return t.Format(typedtime.Layout) }
 
 // dayAndTime formats a recent time in the zone of now, in a form that parsePointInTime reads: "today 10:05:12".
 func dayAndTime(t, now time.Time) string {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/typedtime"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
@@ -42,6 +43,9 @@ is printed.
   ozone sh snapshot create vol1/bucket1 before-the-bug --at 10:05`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, args []string) error {
 			name := strings.Join(args, "") // one argument, or none
+			if err := resolveNames(ctx, c, a.BucketRef(), &at); err != nil {
+				return err
+			}
 			made, err := c.CreateSnapshot(ctx, a.BucketRef(), name, at)
 			if err == nil && name == "" {
 				_, err = fmt.Fprintln(s.Out, made.Name)
@@ -149,6 +153,9 @@ or between one and now. A renamed key is a deleted and a created one.
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, uri cli.URI, c cli.Cluster, fromAndTo []string) error {
 			from, to, err := parseFromAndTo(fromAndTo)
 			if err != nil {
+				return err
+			}
+			if err := resolveNames(ctx, c, uri.BucketRef(), &from, &to); err != nil {
 				return err
 			}
 			list, err := newDiffList(s, uri, fromAndTo, asJSON)
@@ -270,17 +277,15 @@ func newSnapshotLockCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "lock <bucket-uri> <name> <date>",
 		Short: "Lock a snapshot until a date",
-		Long: `Lock a snapshot until the beginning of a day in UTC, or until a time in the format of RFC 3339. Until
-then nobody can delete, rename or purge it, not even with the admin key. A lock can only be extended.
+		Long: `Lock a snapshot until the beginning of a day in UTC, or until a date with a time, which is local
+unless it has a zone. Until then nobody can delete, rename or purge it, not even with the admin key.
+A lock can only be extended.
 
   ozone sh snapshot lock vol1/bucket1 monday 2027-03-01`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, args []string) error {
-			until, err := time.Parse(time.DateOnly, args[1])
+			until, err := typedtime.ParseDate(args[1], time.Local, time.UTC)
 			if err != nil {
-				until, err = time.Parse(time.RFC3339, args[1])
-			}
-			if err != nil {
-				return cli.Usagef("invalid date %q: write it as 2027-03-01 or 2027-03-01T12:00:00Z", args[1])
+				return cli.Usagef("invalid date %q: %v", args[1], err)
 			}
 			return c.LockSnapshot(ctx, a.BucketRef(), args[0], until)
 		}),

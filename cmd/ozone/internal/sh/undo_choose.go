@@ -1,7 +1,6 @@
 package sh
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -119,7 +119,7 @@ func (u *undo) chooseAndUndo(ctx context.Context, missing error) error {
 // askForLine asks which line of the list to undo, and returns its number, from 1 to count.
 func (u *undo) askForLine(count int) (int, error) {
 	fmt.Fprint(u.s.Out, "Undo which? ")
-	lines := bufio.NewReader(u.s.In)
+	lines := usertext.NewReader(u.s.In)
 	u.s.In = lines // the buffer may already hold the answer to the next question
 	answer, _ := lines.ReadString('\n')
 	fmt.Fprintln(u.s.Out)

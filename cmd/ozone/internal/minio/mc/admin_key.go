@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/typedtime"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
@@ -33,13 +33,9 @@ func (k *keyFlags) addFlags(f *pflag.FlagSet) {
 	})
 	const expiryUsage = "`date` on which the key expires, such as 2030-01-31 or 2030-01-31T12:00"
 	f.Func("expiry", expiryUsage, func(text string) error {
-		for _, layout := range []string{time.DateOnly, "2006-01-02T15:04", "2006-01-02T15:04:05", time.RFC3339} {
-			if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
-				k.expiry = &at
-				return nil
-			}
-		}
-		return errors.New("expected a date such as 2030-01-31")
+		at, err := typedtime.ParseDate(text, time.Local, time.Local)
+		k.expiry = &at
+		return err
 	})
 	f.Func("expiry-duration", "`time` after which the key expires, such as 12h or 7d", func(text string) error {
 		lifetime, err := conf.ParseDuration(text)

@@ -11,8 +11,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/signer"
 	"github.com/spf13/cobra"
 
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/typedtime"
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
-	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 // The values for the parameter targets of withRewind.
@@ -31,9 +31,9 @@ func (s *session) withRewind(cmd *cobra.Command, targets int) *cobra.Command {
 		if *rewind == "" {
 			return run(cmd, args)
 		}
-		at, err := parseRewind(*rewind, time.Now())
+		at, err := typedtime.Parse(*rewind, time.Now())
 		if err != nil {
-			return err
+			return fmt.Errorf("--rewind %s: %w", *rewind, err)
 		}
 		s.rewindsTo = snapshotpath.Root + at.UTC().Format(time.RFC3339) + "/"
 		for i, path := range args[:len(args)-targets] {
@@ -76,17 +76,4 @@ func (t rewinding) RoundTrip(r *http.Request) (*http.Response, error) {
 		r = signer.SignV4(*r, t.keys.AccessKey, t.keys.SecretKey, t.keys.SessionToken, region[1])
 	}
 	return t.RoundTripper.RoundTrip(r)
-}
-
-// parseRewind reads an age or a local time, in the forms of MinIO's client.
-func parseRewind(text string, now time.Time) (time.Time, error) {
-	for _, layout := range [...]string{"2006.01.02", "2006.01.02T15:04", "2006.01.02T15:04:05", time.RFC3339} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return t, nil
-		}
-	}
-	if age, err := conf.ParseDuration(text); err == nil {
-		return now.Add(-age), nil
-	}
-	return time.Time{}, fmt.Errorf("--rewind %s: use an age such as 1d2h, or a time such as 2026.12.22T10:05", text)
 }
