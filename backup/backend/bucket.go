@@ -7,11 +7,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
-	"net/url"
 	"path"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
+	"github.com/mini-ozone/mini-ozone/internal/storeurl"
 )
 
 // requestTimeout limits a request with its repetitions. It lets a pack pass at 25 kB/s.
@@ -35,6 +37,8 @@ type s3Bucket struct {
 	attackTime     time.Time
 	transport      http.RoundTripper
 	isMinIO        atomic.Bool // known after the first response
+
+	secretLooksEscaped bool
 }
 
 // RoundTrip implements http.RoundTripper. It lets b inspect each response before the S3 client library does.
@@ -63,27 +67,32 @@ func isFromMinIO(header http.Header) bool {
 
 // openBucket sets up an S3 client for an address such as https://KEY:SECRET@HOST/BUCKET/PREFIX. It sends no request.
 func openBucket(opts Options) (*s3Bucket, error) {
-	scheme, rest, _ := strings.Cut(opts.Address, "://")
-	creds, location := cutCredentials(rest)
-	host, path, _ := strings.Cut(location, "/")
+	address, err := storeurl.Parse(opts.Address)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errBadAddress, err)
+	}
 	// The added slash ends the prefix: "photos/a/b" gives the prefix "a/b/", and "photos" gives "".
-	bucket, prefix, _ := strings.Cut(strings.Trim(path, "/")+"/", "/")
-
+	bucket, prefix, _ := strings.Cut(address.Path+"/", "/")
+	if bucket == "" {
+		return nil, errBadAddress
+	}
+	creds := credentials.NewEnvAWS()
+	if address.AccessKey != "" {
+		creds = credentials.NewStaticV4(address.AccessKey, address.Secret, address.SessionToken)
+	}
 	transport, err := opts.httpTransport()
 	if err != nil {
 		return nil, err
-	}
-	isHTTP := scheme == "http" || scheme == "https"
-	if !isHTTP || bucket == "" {
-		return nil, errBadAddress
 	}
 
 	b := &s3Bucket{
 		bucket: bucket, prefix: prefix, transport: transport,
 		attackTime: opts.Attacked, // if set, files stored since then may be an attacker's, and are ignored
+
+		secretLooksEscaped: percentEscape.MatchString(address.Secret),
 	}
-	b.s3, err = minio.New(host, &minio.Options{
-		Creds: creds, Secure: scheme == "https", MaxRetries: 4,
+	b.s3, err = minio.New(address.Host, &minio.Options{
+		Creds: creds, Secure: address.Scheme == "https", MaxRetries: 4,
 		Transport: b, // b.RoundTrip wraps the real transport, to inspect the responses
 	})
 	if err != nil {
@@ -94,20 +103,8 @@ func openBucket(opts Options) (*s3Bucket, error) {
 
 var errBadAddress = errors.New("the address of a backup is a folder, or https://KEY:SECRET@HOST/BUCKET/PREFIX")
 
-// cutCredentials splits "KEY:SECRET@HOST/PATH" into the credentials and "HOST/PATH". If the address has no credentials,
-// they come from AWS's environment variables. Package url is no help here: it rejects the slashes in many secrets.
-func cutCredentials(address string) (_ *credentials.Credentials, location string) {
-	keys, location, hasKeys := strings.CutLast(address, "@")
-	if !hasKeys {
-		return credentials.NewEnvAWS(), address
-	}
-	accessKey, secret, _ := strings.Cut(keys, ":")
-	if unescaped, err := url.PathUnescape(secret); err == nil { // percent-encoding is optional
-		secret = unescaped
-	}
-	const noSessionToken = ""
-	return credentials.NewStaticV4(accessKey, secret, noSessionToken), location
-}
+// percentEscape matches what URLs have in place of a special character, such as %2F.
+var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
 
 // httpTransport returns o.Transport, or else a default transport that trusts the certificate authorities in o.
 func (o Options) httpTransport() (http.RoundTripper, error) {
@@ -199,6 +196,10 @@ func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name 
 	err := list(withVersions)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented {
 		return list(withoutVersions)
+	}
+	// Opening a backup begins with a listing, so a wrong secret shows here.
+	if b.secretLooksEscaped && minio.ToErrorResponse(err).Code == "SignatureDoesNotMatch" {
+		return fmt.Errorf("write the secret in the address as it is, such as / in place of %%2F: %w", err)
 	}
 	return err
 }

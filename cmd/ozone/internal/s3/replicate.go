@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +14,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/storeurl"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
@@ -85,14 +86,16 @@ OZONE_TARGET_SECRET_KEY.
   ozone replicate add photos https://KEY:SECRET@site2.example.com/photos`,
 		RunE: s.OnURI(cli.ParseS3Bucket, func(ctx context.Context, uri cli.URI, c cli.Cluster, args []string) error {
 			targetURL := args[0] // OnURI has taken <bucket> off the arguments, and parsed it into uri
-			address, err := parseTarget(targetURL)
+			address, err := targetAddress(targetURL)
 			if err != nil {
 				return err
 			}
 			address.Region = region
 			if address.AccessKey == "" {
-				address.AccessKey = s.Variable("OZONE_TARGET_ACCESS_KEY")
-				address.Secret = s.Variable("OZONE_TARGET_SECRET_KEY")
+				address.AccessKey = usertext.Trim(s.Variable("OZONE_TARGET_ACCESS_KEY"))
+				if address.Secret, err = usertext.Secret(s.Variable("OZONE_TARGET_SECRET_KEY")); err != nil {
+					return cli.Usagef("OZONE_TARGET_SECRET_KEY: %v", err)
+				}
 			}
 			const noTargetID = 0
 			t, err := replication.Register(ctx, c, uri.BucketRef(), noTargetID, address)
@@ -117,24 +120,19 @@ OZONE_TARGET_SECRET_KEY.
 	return cmd
 }
 
-// parseTarget parses https://KEY:SECRET@host/bucket. The secret may have any characters, and is not escaped.
-func parseTarget(text string) (address client.TargetAddress, err error) {
-	scheme, rest, _ := strings.Cut(text, "://")
-	if keys, location, ok := strings.CutLast(rest, "@"); ok {
-		address.AccessKey, address.Secret, _ = strings.Cut(keys, ":")
-		rest = location
-	}
+// targetAddress returns the target that https://KEY:SECRET@host/bucket names.
+func targetAddress(text string) (client.TargetAddress, error) {
 	const usage = "a target has the form https://KEY:SECRET@host/bucket"
-	u, err := url.Parse(scheme + "://" + rest)
-	if err != nil {
-		return address, cli.Usagef(usage)
+	u, err := storeurl.Parse(usertext.Trim(text))
+	switch {
+	case err != nil:
+		return client.TargetAddress{}, cli.Usagef("%s: %v", usage, err)
+	case u.Path == "" || strings.Contains(u.Path, "/"):
+		return client.TargetAddress{}, cli.Usagef(usage)
+	case u.SessionToken != "":
+		return client.TargetAddress{}, cli.Usagef("a session token expires, so give the target a permanent access key")
 	}
-	address.URL = u.Scheme + "://" + u.Host
-	address.Bucket = strings.Trim(u.Path, "/")
-	if address.Bucket == "" || strings.Contains(address.Bucket, "/") {
-		return address, cli.Usagef(usage)
-	}
-	return address, nil
+	return client.TargetAddress{URL: u.Endpoint(), Bucket: u.Path, AccessKey: u.AccessKey, Secret: u.Secret}, nil
 }
 
 // eachTarget returns a command that calls f for the target in its arguments, or for all targets of the bucket.
@@ -146,7 +144,7 @@ func eachTarget(f func(context.Context, cli.Cluster, client.Target) error,
 			return err
 		}
 		if len(args) > 0 {
-			named, err := parseTarget(args[0])
+			named, err := targetAddress(args[0])
 			if err != nil {
 				return err
 			}
