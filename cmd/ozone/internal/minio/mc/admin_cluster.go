@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
@@ -50,7 +51,7 @@ func (s *session) newImportCommand(short, operation string,
 	failures func(response []byte) ([]string, error)) *cobra.Command {
 	return s.adminCommand("import ALIAS FILE", short, func(ctx context.Context, a *adminAPI, args []string) error {
 		file := args[0] // adminCommand has consumed ALIAS
-		zipped, err := os.ReadFile(file)
+		zipped, err := usertext.ReadBytes(file, maxArchive)
 		if err != nil {
 			return err
 		}

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/typedtime"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
@@ -28,7 +30,7 @@ func (k *keyFlags) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&k.name, "name", "", "`name` of the key")
 	f.StringVar(&k.description, "description", "", "`description` of the key")
 	f.Func("policy", "`file` with a policy that limits the key", func(path string) (err error) {
-		k.policy, err = os.ReadFile(path)
+		k.policy, err = readPolicy(path, maxAdminDocument)
 		return err
 	})
 	const expiryUsage = "`date` on which the key expires, such as 2030-01-31 or 2030-01-31T12:00"
@@ -45,6 +47,15 @@ func (k *keyFlags) addFlags(f *pflag.FlagSet) {
 		k.expiry = new(time.Now().Add(lifetime))
 		return nil
 	})
+}
+
+// checkedSecret returns the value of --secret-key. The flag cannot check it, because its error would show the secret.
+func (k *keyFlags) checkedSecret() (string, error) {
+	secret, err := usertext.Secret(k.secret)
+	if err != nil {
+		return "", fmt.Errorf("--secret-key: %w", err)
+	}
+	return secret, nil
 }
 
 // addLimits adds the access key's policy and expiry to request, if the user has given them. The requests of the admin
@@ -73,7 +84,18 @@ func (s *session) newKeyAddCommand(name string) *cobra.Command {
 	var k keyFlags
 	cmd := s.adminCommand(name+" ALIAS [USER]", "Create an access key",
 		func(ctx context.Context, a *adminAPI, args []string) error {
-			in := document{"accessKey": accessKey, "secretKey": k.secret, "name": k.name, "description": k.description}
+			var policy struct{ Statement any }
+			if json.Unmarshal(k.policy, &policy) == nil && policy.Statement == nil {
+				return errors.New("the policy has no Statement; for a key with all rights of its user, omit --policy")
+			}
+			secret, err := k.checkedSecret()
+			if err != nil {
+				return err
+			}
+			in := document{
+				"accessKey": usertext.Trim(accessKey), "secretKey": secret, "name": k.name,
+				"description": k.description,
+			}
 			if len(args) > 0 {
 				in["targetUser"] = args[0]
 			}
@@ -138,7 +160,11 @@ func (s *session) newKeyEditCommand() *cobra.Command {
 	var k keyFlags
 	cmd := s.adminCommand("edit ALIAS ACCESSKEY", "Change an access key",
 		func(ctx context.Context, a *adminAPI, args []string) error {
-			in := document{"newSecretKey": k.secret, "newName": k.name, "newDescription": k.description}
+			secret, err := k.checkedSecret()
+			if err != nil {
+				return err
+			}
+			in := document{"newSecretKey": secret, "newName": k.name, "newDescription": k.description}
 			k.addLimits(in, "newPolicy", "newExpiration") // the fields for --policy and --expiry
 			return s.changeKey(ctx, a, args[0], in)
 		})

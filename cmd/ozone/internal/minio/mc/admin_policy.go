@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
@@ -20,7 +19,7 @@ import (
 func (s *session) newPolicyCommand() *cobra.Command {
 	create := s.adminCommand("create ALIAS POLICY FILE", "Create a policy, or replace it",
 		func(ctx context.Context, a *adminAPI, args []string) error {
-			policy, err := os.ReadFile(args[1])
+			policy, err := readPolicy(args[1], maxAdminDocument)
 			if err != nil {
 				return err
 			}

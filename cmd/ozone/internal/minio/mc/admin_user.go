@@ -18,26 +18,22 @@ func (s *session) newUserCommand() *cobra.Command {
 	add := s.adminCommand("add ALIAS [ACCESSKEY [SECRETKEY]]",
 		"Create a user, or change the secret key; without one in the arguments it is read from standard input",
 		func(ctx context.Context, a *adminAPI, args []string) error {
-			// args holds what follows ALIAS. The keys that it lacks come from standard input, one on each line.
-			if len(args) < 2 {
-				keys, err := s.readTwoLines()
-				if err != nil {
-					return err
-				}
-				args = append(args, keys...)
+			name, secret, err := s.keys(args) // args holds what follows ALIAS
+			if err != nil {
+				return err
 			}
-			user, _ := json.Marshal(map[string]string{"secretKey": args[1], "status": "enabled"}) // cannot fail
+			user, _ := json.Marshal(map[string]string{"secretKey": secret, "status": "enabled"}) // cannot fail
 			body, err := api.Encrypt(a.SecretKey, user)
 			if err != nil {
 				return err
 			}
-			response, err := a.send(ctx, http.MethodPut, "add-user", url.Values{"accessKey": {args[0]}}, body)
+			response, err := a.send(ctx, http.MethodPut, "add-user", url.Values{"accessKey": {name}}, body)
 			var stored adminUser // the response is empty unless the user stays disabled
 			if json.Unmarshal(response, &stored) == nil && stored.Status == api.Disabled {
 				return s.printIfOK(err, "Set the secret key of `%s`, who stays disabled until you run "+
-					"\"mc admin user enable\".\n", args[0])
+					"\"mc admin user enable\".\n", name)
 			}
-			return s.printIfOK(err, "Added user `%s` successfully.\n", args[0])
+			return s.printIfOK(err, "Added user `%s` successfully.\n", name)
 		})
 	remove := s.newDeleteCommand("remove ALIAS ACCESSKEY", "Delete a user", "remove-user", "accessKey",
 		"Removed user `%s` successfully.\n")

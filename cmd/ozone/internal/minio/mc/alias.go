@@ -1,7 +1,6 @@
 package mc
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -10,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,8 +18,11 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/spf13/cobra"
 
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
+	"github.com/mini-ozone/mini-ozone/internal/storeurl"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // alias is a store with credentials.
@@ -53,15 +54,23 @@ func (s *session) load() (*configuration, error) {
 	c := &configuration{Version: configVersion, Aliases: map[string]alias{
 		"local": {URL: "http://localhost:9000", API: "S3v4", Path: "auto"},
 	}}
-	content, err := os.ReadFile(s.configPath())
+	content, err := usertext.ReadFile(s.configPath(), usertext.MaxFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
+	} else if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = json.Unmarshal(content, c)
+	err = json.Unmarshal(content, c)
+	if c.Version != configVersion { // its stores are in other fields, which would be missed, and lost on saving
+		return nil, fmt.Errorf("%s has version %q, but this mc reads only version %s: "+
+			`move the file away, and add its stores again with "mc alias set"`,
+			s.configPath(), c.Version, configVersion)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.configPath(), err)
+	}
+	if c.Aliases == nil { // the file has null
+		c.Aliases = map[string]alias{}
 	}
 	return c, nil
 }
@@ -84,8 +93,8 @@ func (s *session) find(name string) (alias, bool, error) {
 		return alias{}, false, errors.New(`mc works with several stores, so write ALIAS/BUCKET in place of ` +
 			`s3://BUCKET; "mc alias list" shows the aliases`)
 	}
-	if value := s.getenv("MC_HOST_" + name); value != "" {
-		a, err := parseHost(value)
+	if value := usertext.Trim(s.getenv("MC_HOST_" + name)); value != "" {
+		a, err := aliasOf(value)
 		if err != nil {
 			return a, false, fmt.Errorf("MC_HOST_%s: %w", name, err)
 		}
@@ -99,31 +108,42 @@ func (s *session) find(name string) (alias, bool, error) {
 	return a, ok, nil
 }
 
-// parseHost parses http://user:password@host:port or http://user:password:token@host:port. The
-// password is not escaped: it may contain slashes and at signs.
-func parseHost(s string) (alias, error) {
-	scheme, rest, ok := strings.Cut(s, "://")
-	if !ok || !isHTTP(scheme) {
-		return alias{}, errors.New("expected http://user:password@host:port")
+// aliasOf returns the store at an address, with the keys in that address.
+func aliasOf(address string) (alias, error) {
+	u, err := storeurl.Parse(address)
+	if err == nil && u.Path != "" {
+		err = errors.New("it must not have a path")
 	}
-	a := alias{URL: s}
-	if keys, host, ok := strings.CutLast(rest, "@"); ok {
-		a.URL = scheme + "://" + host
-		user, passwordAndToken, _ := strings.Cut(keys, ":")
-		a.AccessKey = user
-		a.SecretKey, a.SessionToken, _ = strings.Cut(passwordAndToken, ":")
+	if err != nil {
+		return alias{}, fmt.Errorf("this is not the URL of a store, such as http://localhost:9000: %w", err)
 	}
-	return a, nil
+	return alias{URL: u.Endpoint(), AccessKey: u.AccessKey, SecretKey: u.Secret, SessionToken: u.SessionToken}, nil
 }
 
-func isHTTP(scheme string) bool { return scheme == "http" || scheme == "https" }
+// parsePathStyle returns on if the bucket is named in the path of a URL, off if in its host, or auto.
+func parsePathStyle(text string) (string, error) {
+	if word := strings.ToLower(usertext.Trim(text)); word == "auto" || word == "" {
+		return "auto", nil
+	}
+	isOn, err := usertext.ParseBool(text)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("the path style %q is none of on, off and auto", text)
+	case isOn:
+		return "on", nil
+	}
+	return "off", nil
+}
 
 // connect returns a client for the store. Without keys its requests are not signed.
 func (s *session) connect(a alias, retries int) (*minio.Client, error) {
-	u, err := url.Parse(a.URL)
-	hasHost := err == nil && u.Host != ""
-	if !hasHost || !isHTTP(u.Scheme) {
-		return nil, fmt.Errorf("%q is not the URL of a store, such as http://localhost:9000", a.URL)
+	u, err := storeurl.Parse(a.URL)
+	if err != nil {
+		return nil, fmt.Errorf("the URL of the alias in %s is invalid: %w", s.configPath(), err)
+	}
+	style, err := parsePathStyle(a.Path)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.configPath(), err)
 	}
 	transport, err := minio.DefaultTransport(u.Scheme == "https")
 	if err != nil {
@@ -133,7 +153,7 @@ func (s *session) connect(a alias, retries int) (*minio.Client, error) {
 		return nil, err
 	}
 	lookup := minio.BucketLookupAuto
-	switch a.Path { // --path: whether the bucket is named in the path of a URL, or in its host
+	switch style {
 	case "on":
 		lookup = minio.BucketLookupPath
 	case "off":
@@ -164,44 +184,38 @@ func (s *session) newConfigCommand() *cobra.Command {
 }
 
 func (s *session) newAliasSetCommand(name string) *cobra.Command {
-	a := alias{}
+	var api string
+	style := "auto"
 	cmd := command(name+" ALIAS URL [ACCESSKEY SECRETKEY]",
 		"Name a store; without keys in the arguments they are read from standard input, a line each",
 		func(ctx context.Context, args []string) error {
-			a.URL = strings.TrimRight(args[1], "/")
-			if len(args) == 2 {
-				keys, err := s.readTwoLines()
-				if err != nil {
-					return err
-				}
-				args = append(args, keys...)
-			}
-			if len(args) != 4 {
+			a, err := aliasOf(usertext.Trim(args[1]))
+			switch {
+			case err != nil:
+				return err
+			case a.AccessKey != "":
+				return errors.New("write the keys after the URL, not in it")
+			case len(args) == 3:
 				return errors.New("an access key needs a secret key")
 			}
-			a.AccessKey = args[2]
-			a.SecretKey = args[3]
-			return s.setAlias(ctx, args[0], a)
+			if a.AccessKey, a.SecretKey, err = s.keys(args[2:]); err != nil {
+				return err
+			}
+			a.API = api
+			a.Path = style
+			err = s.setAlias(ctx, args[0], a)
+			wasTrimmed := len(args) == 4 && args[3] != a.SecretKey
+			if wasTrimmed && minio.ToErrorResponse(err).Code == "SignatureDoesNotMatch" {
+				a.SecretKey = args[3] // other clients can give a secret a space at its end
+				err = s.setAlias(ctx, args[0], a)
+			}
+			return err
 		})
 	cmd.Aliases = []string{"s"}
-	cmd.Flags().StringVar(&a.API, "api", "S3v4", "`version` of the signatures; this mc always uses S3v4")
-	cmd.Flags().StringVar(&a.Path, "path", "auto", "`on` if the bucket is always in the path, off if in the host name")
+	cmd.Flags().StringVar(&api, "api", "S3v4", "`version` of the signatures; this mc always uses S3v4")
+	cmd.Flags().Var(cli.Parsed(&style, "string", style, parsePathStyle), "path",
+		"`on` if the bucket is always in the path, off if in the host name")
 	return cmd
-}
-
-// readTwoLines returns the first two lines of standard input, trimmed, with "" for a missing line.
-func (s *session) readTwoLines() ([]string, error) {
-	keys := make([]string, 2)
-	lines := bufio.NewScanner(s.in)
-	for i := range keys {
-		if lines.Scan() {
-			keys[i] = strings.TrimSpace(lines.Text())
-		}
-	}
-	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("cannot read the keys from standard input: %w", err)
-	}
-	return keys, nil
 }
 
 // setAlias saves the alias if the store accepts its keys. Scripts repeat the command until the

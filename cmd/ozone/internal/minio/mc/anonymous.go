@@ -3,7 +3,6 @@ package mc
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,7 +28,7 @@ A bucket that is made private also ignores public ACLs from then on.`
 		s.listAnonymous)
 	setJSON := command("set-json FILE ALIAS/BUCKET...", "Set the bucket policy",
 		func(ctx context.Context, args []string) error {
-			content, err := os.ReadFile(args[0])
+			content, err := readPolicy(args[0], maxBucketSetting)
 			if err != nil {
 				return err
 			}

@@ -16,6 +16,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/sse"
 	"github.com/minio/minio-go/v7/pkg/tags"
 	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 func (s *session) newMakeBucketCommand() *cobra.Command {
@@ -221,9 +223,12 @@ func (s *session) newEncryptCommand() *cobra.Command {
 func (s *session) newCORSCommand() *cobra.Command {
 	set := s.settingCommand("set ALIAS/BUCKET FILE", "Set the rules, which are in XML",
 		func(ctx context.Context, t target, args []string) error {
-			content, err := os.ReadFile(args[0])
+			content, err := usertext.ReadXML(args[0], maxCORS)
 			if err != nil {
 				return err
+			}
+			if len(bytes.TrimSpace(content)) == 0 {
+				return fmt.Errorf(`%s is empty; "mc cors remove" removes the rules`, args[0])
 			}
 			c, err := cors.ParseBucketCorsConfig(bytes.NewReader(content))
 			if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"path"
 	"strings"
 	"time"
@@ -19,7 +20,7 @@ import (
 type putOptions struct{ attributes, tags, storageClass string }
 
 func (o *putOptions) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&o.attributes, "attr", "", "`metadata` of the objects: Name1=value1;Name2=value2")
+	f.StringVar(&o.attributes, "attr", "", "`metadata` of the objects: Name1=value1;Name2=\"a;b\"")
 	f.StringVar(&o.tags, "tags", "", "`tags` of the objects: key1=value1&key2=value2")
 	f.StringVar(&o.storageClass, "storage-class", "", "storage `class` of the objects")
 }
@@ -27,14 +28,11 @@ func (o *putOptions) addFlags(f *pflag.FlagSet) {
 // parse turns the flags into the options of an upload. --attr has the form "Cache-Control=no-cache;color=red".
 func (o *putOptions) parse() (minio.PutObjectOptions, error) {
 	p := minio.PutObjectOptions{StorageClass: o.storageClass, UserMetadata: map[string]string{}}
-	for pair := range strings.SplitSeq(o.attributes, ";") {
-		if pair == "" {
-			continue
-		}
-		name, value, ok := strings.Cut(pair, "=")
-		if !ok {
-			return p, fmt.Errorf("--attr: %q is not Name=value", pair)
-		}
+	attributes, err := parseAttributes(o.attributes)
+	if err != nil {
+		return p, fmt.Errorf("--attr: %w", err)
+	}
+	for name, value := range attributes {
 		if isStandard := setHeader(&p, name, value); !isStandard {
 			p.UserMetadata[name] = value
 		}
@@ -45,10 +43,48 @@ func (o *putOptions) parse() (minio.PutObjectOptions, error) {
 	const isObject = true
 	set, err := tags.Parse(o.tags, isObject)
 	if err != nil {
-		return p, err
+		return p, fmt.Errorf("--tags has the form key1=value1&key2=value2, without quotes in it: %w", err)
 	}
 	p.UserTags = set.ToMap()
 	return p, nil
+}
+
+// parseAttributes reads Name1=value1;Name2=value2. As in MinIO's client, single or double quotes around any part make
+// it literal, and are dropped. The names become canonical, as in Cache-Control.
+func parseAttributes(text string) (map[string]string, error) {
+	attributes := map[string]string{}
+	var name string
+	var part []byte // the name up to its "=", and then the value
+	var quote byte  // the one that is open
+	for _, char := range []byte(text + ";") {
+		switch {
+		case quote != 0 && char == quote:
+			quote = 0
+		case quote != 0:
+			part = append(part, char)
+		case char == '"' || char == '\'':
+			quote = char
+		case char == '=' && name == "":
+			if name = strings.TrimSpace(string(part)); name == "" {
+				return nil, errors.New("a name is missing before =")
+			}
+			part = nil
+		case char == ';' && name != "":
+			attributes[http.CanonicalHeaderKey(name)] = string(part)
+			name = ""
+			part = nil
+		case char == ';':
+			if rest := strings.TrimSpace(string(part)); rest != "" {
+				return nil, fmt.Errorf("%q is not Name=value; put a value with a semicolon in quotes", rest)
+			}
+		default:
+			part = append(part, char)
+		}
+	}
+	if quote != 0 {
+		return nil, fmt.Errorf(`a %c is not closed; put it into the other kind of quotes, as in Name="O'Brien"`, quote)
+	}
+	return attributes, nil
 }
 
 // headers are the standard headers of objects.

@@ -8,14 +8,18 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // newLifecycleCommand returns "ilm rule add" and its older form "ilm add".
@@ -70,16 +74,19 @@ func (s *session) newRuleAddCommand() *cobra.Command {
 			return s.printIfOK(err, "Lifecycle configuration rule added with ID `%s` to %s.\n", rule.ID, t)
 		}))
 	f := cmd.Flags()
-	f.IntVar(&days, "expire-days", 0, "`age` at which objects are deleted, in days")
-	f.IntVar(&days, "expiry-days", 0, "older name of --expire-days")
-	f.IntVar(&noncurrent, "noncurrent-expire-days", 0, "`days` after which replaced versions are deleted")
-	f.IntVar(&noncurrent, "noncurrentversion-expiration-days", 0, "older name of --noncurrent-expire-days")
-	f.IntVar(&newer, "noncurrent-expire-newer", 0, "`number` of replaced versions to keep")
+	f.Var(decimal(&days), "expire-days", "`age` at which objects are deleted, in days")
+	f.Var(decimal(&days), "expiry-days", "older name of --expire-days")
+	f.Var(decimal(&noncurrent), "noncurrent-expire-days", "`days` after which replaced versions are deleted")
+	f.Var(decimal(&noncurrent), "noncurrentversion-expiration-days", "older name of --noncurrent-expire-days")
+	f.Var(decimal(&newer), "noncurrent-expire-newer", "`number` of replaced versions to keep")
 	f.BoolVar(&markers, "expire-delete-marker", false,
 		"delete the delete markers of objects that have no other versions")
 	f.StringVar(&prefix, "prefix", "", "`prefix` of the names that the rule is about, in the bucket or the folder")
 	return cmd
 }
+
+// decimal is the value of a flag for a number. With IntVar, 030 would be octal, and delete objects too early.
+func decimal(n *int) pflag.Value { return cli.Parsed(n, "int", "0", strconv.Atoi) }
 
 // readRules returns the lifecycle rules of the bucket.
 func readRules(ctx context.Context, t target) (*lifecycle.Configuration, error) {
@@ -117,12 +124,19 @@ func (s *session) newRuleImportCommand() *cobra.Command {
 // deletes more objects.
 func parseRules(in io.Reader) (*lifecycle.Configuration, error) {
 	c := lifecycle.NewConfiguration()
-	decoder := json.NewDecoder(in)
+	text := &io.LimitedReader{R: usertext.NewReader(in), N: maxBucketSetting + 1}
+	decoder := json.NewDecoder(text)
 	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(c); err != nil {
-		return nil, err
-	}
-	if c.Empty() {
+	err := decoder.Decode(c)
+	_, afterRules := decoder.Token()
+	switch {
+	case text.N == 0:
+		return nil, fmt.Errorf("standard input is larger than the limit of %s", humanize.IBytes(maxBucketSetting))
+	case err != nil && !errors.Is(err, io.EOF):
+		return nil, fmt.Errorf("standard input does not have lifecycle rules in JSON: %w", err)
+	case !errors.Is(afterRules, io.EOF):
+		return nil, errors.New(`the input goes on after its first document: put all rules into one list of "Rules"`)
+	case c.Empty():
 		return nil, errors.New(`the input has no "Rules"; "ilm rule rm --all --force" removes all rules`)
 	}
 	for _, r := range c.Rules {

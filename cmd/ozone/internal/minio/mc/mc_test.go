@@ -487,24 +487,6 @@ func TestUnsupported(t *testing.T) {
 	c.fails("mb", "requires at least 1 arg")
 }
 
-func TestParseHost(t *testing.T) {
-	for value, want := range map[string]alias{
-		"https://h":                          {URL: "https://h"},
-		"http://user:password@h:9000":        {URL: "http://h:9000", AccessKey: "user", SecretKey: "password"},
-		"http://u:p/a@b@h":                   {URL: "http://h", AccessKey: "u", SecretKey: "p/a@b"},
-		"https://user:password:token@h:9000": {URL: "https://h:9000", AccessKey: "user", SecretKey: "password", SessionToken: "token"},
-	} {
-		if got, err := parseHost(value); err != nil {
-			t.Errorf("%v: got error %v, want none", value, err)
-		} else if got != want {
-			t.Errorf("%v: got %+v, want %+v", value, got, want)
-		}
-	}
-	if _, err := parseHost("localhost:9000"); err == nil {
-		t.Error("no error without a scheme")
-	}
-}
-
 // Scripts create buckets as folders in the volume of a server. A misspelled alias is still an error.
 func TestMakeFolder(t *testing.T) {
 	c := newClient(t)

@@ -74,7 +74,7 @@ func TestSettingsOfABucketRefuseAKey(t *testing.T) {
 	c.must("mb my/bucket")
 	for _, verb := range []string{
 		"version suspend", "quota clear", "event rm --force", "encrypt set sse-s3", "encrypt clear", "cors remove",
-		"ilm rm --all --force", "ilm import", "anonymous set-json /dev/null",
+		"ilm rm --all --force", "ilm import", "anonymous set-json " + c.write(t.TempDir(), "policy", "{}"),
 	} {
 		c.fails(verb+" my/bucket/logs", "whole bucket")
 	}

@@ -90,7 +90,8 @@ func curlForUpload(ctx context.Context, t target, lifetime time.Duration, isPref
 	fields["key"] = key
 	curl := "curl " + address.String()
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		curl += " -F " + cli.ShellQuote(name+"="+fields[name])
+		// With -F, curl would read a file for a value that begins with @ or <, and cut the value at a semicolon.
+		curl += " --form-string " + cli.ShellQuote(name+"="+fields[name])
 	}
 	return curl + " -F file=@<FILE>", nil // S3 expects the file as the last field
 }
