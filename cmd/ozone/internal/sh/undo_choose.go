@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"golang.org/x/term"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -120,7 +122,11 @@ func (u *undo) chooseAndUndo(ctx context.Context, missing error) error {
 func (u *undo) askForLine(count int) (int, error) {
 	fmt.Fprint(u.s.Out, "Undo which? ")
 	lines := usertext.NewReader(u.s.In)
-	u.s.In = lines // the buffer may already hold the answer to the next question
+	// The buffer may already hold the answer to the next question. A terminal gives one line at a time, and the next
+	// reader must still recognize it.
+	if file, ok := u.s.In.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
+		u.s.In = lines
+	}
 	answer, _ := lines.ReadString('\n')
 	fmt.Fprintln(u.s.Out)
 	n, err := strconv.Atoi(strings.TrimSpace(answer))
