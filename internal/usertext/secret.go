@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -18,13 +19,16 @@ const Mark = "\uFEFF"
 // maxSecret is the size of the largest secret, in bytes. Tokens are the longest ones.
 const maxSecret = bufio.MaxScanTokenSize
 
+// reference matches a variable that nothing has replaced, and what a setting would replace, such as ${env.NAME}.
+var reference = regexp.MustCompile(`^\$\{[^{}]*\}$|\$\{[^{}]*\.[^{}]*\}`)
+
 // Trim removes what copying and saving add around a value: white space, and the mark that "$(cat FILE)" leaves in.
 func Trim(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || string(r) == Mark })
 }
 
-// Secret returns the password, key or token that text stands for, without what Trim removes. It refuses characters
-// that cannot be typed at a prompt or put into a variable, because such a secret would work in one place only.
+// Secret returns the password, key or token that text stands for, without what Trim removes. It refuses what
+// cannot be typed at a prompt or put into a variable or a setting, because such a secret would work in one place only.
 // The errors do not contain the text.
 func Secret(text string) (string, error) {
 	secret := Trim(text)
@@ -35,6 +39,8 @@ func Secret(text string) (string, error) {
 		return "", errors.New("the text has more than one line")
 	case strings.ContainsFunc(secret, unicode.IsControl) || strings.Contains(secret, Mark):
 		return "", errors.New("the text contains a tab or another control character")
+	case reference.MatchString(secret):
+		return "", errors.New("the text has ${...}, which is not replaced here: write the value itself")
 	}
 	return secret, nil
 }
@@ -85,4 +91,21 @@ func ReadSecrets(in io.Reader, prompts io.Writer, names ...string) ([]string, er
 		secrets = append(secrets, secret)
 	}
 	return secrets, nil
+}
+
+// ReadNewSecret is ReadSecrets for a secret that is being chosen. A terminal asks twice, because a typing error would
+// go unseen.
+func ReadNewSecret(in io.Reader, prompts io.Writer, name string) (string, error) {
+	names := []string{name}
+	if _, ok := terminal(in); ok {
+		names = append(names, name+" again")
+	}
+	secrets, err := ReadSecrets(in, prompts, names...)
+	if err != nil {
+		return "", err
+	}
+	if secrets[0] != secrets[len(secrets)-1] {
+		return "", errors.New("the two entries differ, so nothing was changed")
+	}
+	return secrets[0], nil
 }
