@@ -3,15 +3,18 @@ package backup
 import (
 	"cmp"
 	"crypto/x509"
+	"fmt"
 	"net/http"
-	"os"
+	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 )
 
@@ -47,10 +50,27 @@ type Config struct {
 func FromConf(c *conf.Config) (cfg Config, err error) {
 	c.Fill(&cfg)
 	cfg.Memory = memory.FromConf(c)
+	if err := c.CheckReferences("mini.backup.password", "mini.backup.exclude"); err != nil { // also for commands
+		return cfg, err
+	}
+	if cfg.To, err = ParseAddress(cfg.To); err != nil {
+		return cfg, fmt.Errorf("%s: %w", c.Source("mini.backup.to"), err)
+	}
+	if cfg.From, err = ParseAddress(cfg.From); err != nil {
+		return cfg, fmt.Errorf("%s: %w", c.Source("mini.backup.from"), err)
+	}
 	cfg.From = cmp.Or(cfg.From, cfg.To)
 	cfg.KeepIsDefault = !c.IsSet("mini.backup.keep")
 	cfg.Authorities, err = authorities.FromConf(c)
 	return cfg, err
+}
+
+// ParseAddress returns the address of a repository as package backend takes it: a bucket's URL, or a plain path.
+func ParseAddress(text string) (string, error) {
+	if backend.IsFolder(text) || strings.HasPrefix(text, "file:") {
+		return datafolder.ParseOne(text)
+	}
+	return text, nil
 }
 
 // buffers returns the bytes for packs, or for the cache of a restore.
@@ -68,4 +88,7 @@ func (c Config) BackendOptions(address string) backend.Options {
 
 // EncryptionKeys returns the keys of server-side encryption that the settings name, as the text of a key file. It
 // returns nil if there are none.
-func EncryptionKeys(c *conf.Config) ([]byte, error) { return encryption.ReadKeys(c, os.ReadFile) }
+func EncryptionKeys(c *conf.Config) ([]byte, error) { return encryption.ReadKeys(c, ReadKeyFile) }
+
+// ReadKeyFile returns the text of a file with keys, whoever may read it.
+func ReadKeyFile(path string) ([]byte, error) { return usertext.ReadFile(path, usertext.MaxFile) }

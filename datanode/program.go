@@ -3,15 +3,16 @@ package datanode
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/rs/zerolog"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/security/securemode"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
@@ -22,6 +23,7 @@ func Program() daemon.Program {
 	return daemon.Program{
 		Name:    "datanode",
 		About:   "keeps blocks in containers on the disks of one machine",
+		Role:    conf.RoleDatanode,
 		HTTPKey: "hdds.datanode.http-address",
 		Open:    openService,
 	}
@@ -34,16 +36,21 @@ func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	if err := c.CheckOpenMode(dataAddress(c)); err != nil {
 		return nil, err
 	}
+	const dirsKey = "hdds.datanode.dir"
+	dirs, err := datafolder.ParseForStore(c.Strings(dirsKey)...)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %s: %w", c.Source(dirsKey), dirsKey, err)
+	}
 	var locks daemon.Closers
 	if c.Bool("mini.datanode.dir.slots") {
-		slot, err := claimSlot(c)
+		slot, err := claimSlot(dirs)
 		if err != nil {
 			return nil, err
 		}
 		locks = append(locks, slot.Release)
 		log.Info().Str("dir", slot.Dir).Msg("slot taken")
 	}
-	s, err := openConfigured(c, traces, log)
+	s, err := openConfigured(c, dirs, traces, log)
 	if err != nil {
 		return nil, errors.Join(err, locks.Close())
 	}
@@ -51,8 +58,9 @@ func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	return s, nil
 }
 
-// openConfigured starts a datanode with the settings of c.
-func openConfigured(c *conf.Config, traces trace.TracerProvider, log zerolog.Logger) (*Separate, error) {
+// openConfigured starts a datanode in dirs, with the other settings of c.
+func openConfigured(c *conf.Config, dirs []string, traces trace.TracerProvider,
+	log zerolog.Logger) (*Separate, error) {
 	if err := nameHost(c); err != nil {
 		return nil, err
 	}
@@ -60,16 +68,15 @@ func openConfigured(c *conf.Config, traces trace.TracerProvider, log zerolog.Log
 	if err != nil {
 		return nil, err
 	}
+	cfg.Dirs = dirs
 	cfg.Traces = traces
 	cfg.Mode = new(securemode.FromConf(c))
 	return OpenSeparate(cfg, log)
 }
 
 // claimSlot lets several datanodes share the same configured data directories, by giving each a subdirectory of its
-// own, called a slot. It locks a free slot, and changes c to point there: "/a,/b" may become "/a/slot-2,/b/slot-2".
-func claimSlot(c *conf.Config) (*dirlock.Lock, error) {
-	const setting = "hdds.datanode.dir"
-	dirs := c.Strings(setting)
+// own, called a slot. It locks a free slot, and changes dirs to point there: "/a,/b" may become "/a/slot-2,/b/slot-2".
+func claimSlot(dirs []string) (*dirlock.Lock, error) {
 	if len(dirs) == 0 {
 		return nil, errors.New("hdds.datanode.dir is not set")
 	}
@@ -86,8 +93,7 @@ func claimSlot(c *conf.Config) (*dirlock.Lock, error) {
 	for i, dir := range dirs {
 		dirs[i] = filepath.Join(dir, filepath.Base(slot.Dir))
 	}
-	sourceOfValue := "slot of " + c.Source(setting)
-	return slot, c.Set(setting, strings.Join(dirs, ","), sourceOfValue)
+	return slot, nil
 }
 
 // nameHost sets the name by which others reach this datanode to the name of the host if

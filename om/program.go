@@ -2,6 +2,8 @@ package om
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
 
 	"github.com/rs/zerolog"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 	"github.com/mini-ozone/mini-ozone/internal/formerfolders"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
@@ -18,6 +21,7 @@ func Program() daemon.Program {
 	return daemon.Program{
 		Name:      "om",
 		About:     "the metadata server: names, keys, containers and the register of datanodes",
+		Role:      conf.RoleOM,
 		HTTPKeyOf: (*conf.Config).OMHTTPKey,
 		Open:      openService,
 	}
@@ -25,6 +29,9 @@ func Program() daemon.Program {
 
 func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	log zerolog.Logger) (daemon.Service, error) {
+	if err := parseFolder(c); err != nil {
+		return nil, err
+	}
 	cfg, err := FromConf(c)
 	if err != nil {
 		return nil, err
@@ -60,4 +67,23 @@ func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	}
 	_ = former.Remember(folders, folders) // only the record of a service can fail
 	return server, nil
+}
+
+// parseFolder replaces the setting that names om's folder by the path that it stands for.
+func parseFolder(c *conf.Config) error {
+	key := "ozone.om.db.dirs"
+	if c.String(key) == "" {
+		key = "ozone.metadata.dirs"
+	}
+	if c.String(key) == "" {
+		return nil // Config.Validate says what to set
+	}
+	dirs, err := datafolder.ParseForStore(c.String(key))
+	if err == nil && len(dirs) > 1 {
+		err = errors.New("name one folder")
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %s: %w", c.Source(key), key, err)
+	}
+	return c.Set(key, dirs[0], c.Source(key))
 }

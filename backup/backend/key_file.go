@@ -17,6 +17,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/security/passwordkey"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -84,6 +85,11 @@ func (be *Backend) unlockKeys(ctx context.Context, password string) error {
 		for _, content := range distinct {
 			be.tryKeyFile(content, password)
 		}
+		if be.keys == nil { // some backups were sealed with the byte order mark of the password's file
+			for _, content := range distinct {
+				be.tryKeyFile(content, usertext.Mark+password)
+			}
+		}
 		if be.keys != nil {
 			return nil
 		}
@@ -104,7 +110,8 @@ func whyNoKeyOpens(keyFiles [][]byte) error {
 	if anyHasFormat(keyFiles, dataformat.Older) && !anyHasFormat(keyFiles, dataformat.Version) {
 		return dataformat.ErrOlder
 	}
-	return fmt.Errorf("the password is wrong, or %s and %s are both damaged", keyFile, keyCopy)
+	return fmt.Errorf(`the password is wrong, or %s and %s are both damaged. If the password was set with a space at `+
+		`either end, in UTF-16 or as ${...}, set it anew with "ozone backup password --old-file"`, keyFile, keyCopy)
 }
 
 // tryKeyFile decrypts a key file with the password. If that works, it adds the key to be.keys, and makes it the key for

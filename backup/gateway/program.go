@@ -16,6 +16,7 @@ func Program() daemon.Program {
 		Diskless: true,
 		Name:     "s3g",
 		About:    "the S3 gateway",
+		Role:     conf.RoleGateway,
 		HTTPKey:  "ozone.s3g.webadmin.http-address",
 		Open:     openService,
 	}

@@ -2,6 +2,7 @@ package programs
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -137,7 +138,9 @@ func shownSettings(t *testing.T, address, keyFile string) map[string]string {
 	resp, err := http.Get("http://any:" + adminkey.PagesToken(key) + "@" + address + "/conf")
 	check(t, err)
 	defer resp.Body.Close()
-	properties, err := conf.ParseXML(resp.Body)
+	page, err := io.ReadAll(resp.Body)
+	check(t, err)
+	properties, err := conf.ParseXML(page)
 	check(t, err)
 	values := map[string]string{}
 	for _, p := range properties {

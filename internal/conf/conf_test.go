@@ -119,12 +119,12 @@ func TestWhereTheFileMayBe(t *testing.T) {
 }
 
 func TestErrorsNameKeyValueAndSource(t *testing.T) {
-	_, file := site(t, property("ozone.scm.block.size", "huge")+property("ozone.security.enabled", "yes"))
+	_, file := site(t, property("ozone.scm.block.size", "huge")+property("ozone.security.enabled", "maybe"))
 	_, err := Load(Options{File: file, Defines: []string{"hdds.heartbeat.interval=30"}})
 	if err == nil {
 		t.Fatal("Load accepts three invalid values, want an error")
 	}
-	for _, want := range []string{file, "ozone.scm.block.size", `"huge"`, "ozone.security.enabled", `"yes"`, "command line", "hdds.heartbeat.interval", `"30"`} {
+	for _, want := range []string{file, "ozone.scm.block.size", `"huge"`, "ozone.security.enabled", `"maybe"`, "command line", "hdds.heartbeat.interval", `"30"`} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in %v", want, err)
 		}

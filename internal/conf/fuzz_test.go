@@ -1,7 +1,6 @@
 package conf
 
 import (
-	"bytes"
 	"encoding/xml"
 	"strings"
 	"testing"
@@ -13,7 +12,7 @@ func FuzzParseXML(f *testing.F) {
 	f.Add([]byte(`<configuration><property name="b" value="&lt;"/><!-- c --></configuration>`))
 	f.Add([]byte("<configuration><property></configuration>"))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		props, err := ParseXML(bytes.NewReader(in))
+		props, err := ParseXML(in)
 		if err != nil {
 			return
 		}
@@ -27,7 +26,7 @@ func FuzzParseXML(f *testing.F) {
 			out.WriteString("</value></property>")
 		}
 		out.WriteString("</configuration>")
-		again, err := ParseXML(strings.NewReader(out.String()))
+		again, err := ParseXML([]byte(out.String()))
 		if err != nil {
 			t.Fatalf("parsing %q again: got %v, want no error", in, err)
 		}
@@ -36,7 +35,7 @@ func FuzzParseXML(f *testing.F) {
 		}
 		for i := range props {
 			if props[i] != again[i] {
-				t.Fatalf("%q became %q", props[i], again[i])
+				t.Fatalf("%v became %v", props[i], again[i])
 			}
 		}
 	})

@@ -1,13 +1,16 @@
 package conf
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // SiteFile is the name of the configuration file in a configuration directory.
@@ -15,6 +18,8 @@ const SiteFile = "ozone-site.xml"
 
 // envPrefix is the prefix of environment variables that set a key.
 const envPrefix = "OZONE-SITE.XML_"
+
+var misspeltPrefix = regexp.MustCompile(`(?i)^\W*ozone.site.xml.+\.`)
 
 // Options are the sources of Load. With the zero value, all keys have their defaults.
 type Options struct {
@@ -27,6 +32,8 @@ type Options struct {
 	Environ []string
 	// IsServer refuses unknown keys that begin with "mini.", which otherwise cause a warning.
 	IsServer bool
+	// Role says which keys the program uses.
+	Role Role
 }
 
 // Load reads all sources and checks every value.
@@ -49,6 +56,8 @@ func Load(o Options) (*Config, error) {
 	for name, value := range c.env {
 		if key, ok := strings.CutPrefix(name, envPrefix); ok {
 			c.put(key, value, "environment "+name)
+		} else if misspeltPrefix.MatchString(name) {
+			return nil, fmt.Errorf("the environment variable %q must begin with exactly %s", name, envPrefix)
 		}
 	}
 	for _, d := range o.Defines {
@@ -65,32 +74,49 @@ func Load(o Options) (*Config, error) {
 	if err := c.check(); err != nil {
 		return c, err
 	}
-	return c, c.checkConflicts()
+	var used []string
+	for _, k := range c.known() {
+		if o.Role.uses(k.Name) {
+			used = append(used, k.Name)
+		}
+	}
+	return c, errors.Join(c.CheckReferences(used...), c.checkConflicts())
 }
 
 // loadFile reads the configuration file, if there is one.
 func (c *Config) loadFile(o Options) error {
-	path := cmp.Or(o.File, c.env["OZONE_CONF_DIR"])
+	path := o.File
+	if path == "" {
+		var err error
+		if path, err = datafolder.ParseOne(c.env["OZONE_CONF_DIR"]); err != nil { // it would seem to have no file
+			return fmt.Errorf("OZONE_CONF_DIR: %w", err)
+		}
+	}
 	if path == "" {
 		return nil
 	}
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, SiteFile)
 	}
-	f, err := os.Open(path)
+	text, err := usertext.ReadXML(path, usertext.MaxFile)
 	if errors.Is(err, fs.ErrNotExist) && o.File == "" { // unlike --conf, OZONE_CONF_DIR need not lead to a file
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	props, err := ParseXML(f)
+	props, err := ParseXML(text)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
+	isFinal := map[string]bool{}
 	for _, p := range props {
-		c.put(p.Name, p.Value, path)
+		name := canonical(p.Name)
+		if isFinal[name] && c.set[name].raw != usertext.Trim(p.Value) {
+			return fmt.Errorf("%s: %s is final, but is set again with another value: remove one of the two", path, name)
+		}
+		isFinal[name] = isFinal[name] || p.IsFinal
+		c.put(name, p.Value, path)
 	}
 	return nil
 }
@@ -109,8 +135,13 @@ func (c *Config) Environ() []string {
 
 // put stores a value under the canonical name of its key, without checking it.
 func (c *Config) put(name, value, source string) {
+	c.set[canonical(name)] = setting{raw: usertext.Trim(value), source: source}
+}
+
+// canonical returns the present name of a key that may have older ones.
+func canonical(name string) string {
 	if k, ok := find(name); ok {
-		name = k.Name
+		return k.Name
 	}
-	c.set[name] = setting{raw: strings.TrimSpace(value), source: source}
+	return name
 }

@@ -12,7 +12,7 @@ func TestEveryKeyRefusesNonsense(t *testing.T) {
 		KindFloat:    {"-1", "1e9", "NaN", "x", ""},
 		KindSize:     {"-1", "9EB", "5m5", "x", "", "5s"},
 		KindDuration: {"-1s", "40000d", "30", "x", "", "5MB"},
-		KindBool:     {"yes", "1", ""},
+		KindBool:     {"maybe", "2", ""},
 		KindAddress:  {"host:99999", "a b:1", "host:x"},
 	}
 	for _, k := range keys {

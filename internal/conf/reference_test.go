@@ -31,7 +31,7 @@ The ways to start differ only in their defaults. ` + "`ozone server`" + ` and ` 
 
 ` + "`ozone getconf`" + ` shows the values from sources 2 to 4, or else the defaults below. Servers read the configuration when they start, and refuse invalid values and unknown keys that begin with ` + "`mini.`" + `. They warn about other unknown keys, and about keys that have no effect. A name that another value refers to, as in ` + "`${NAME}`" + `, does not count as unknown.
 
-Sizes are written as ` + "`4096`, `512KB`, `4MB`" + `, times as ` + "`500ms`, `30s`, `7d`" + `, lists with commas.
+Sizes are written as ` + "`4096`, `512KB`, `4MB`" + `, times as ` + "`500ms`, `30s`, `7d`" + `, lists with commas. [Files, secrets and folders](input.md) has the spellings of switches, folders and references.
 
 The [unstable settings](#unstable-settings) at the end are for tuning and tests. All others keep their meaning [within a major version](../guides/upgrade.md#what-a-version-promises).
 

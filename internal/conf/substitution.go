@@ -16,7 +16,7 @@ const (
 var reference = regexp.MustCompile(`\$\{([^{}$\s]+)\}`)
 
 // expand replaces each ${name} like Hadoop: innermost first, and repeatedly, since values can contain
-// references. References to unknown names stay unchanged.
+// references. References to unknown names stay unchanged, see CheckReferences.
 func (c *Config) expand(text string) (string, error) { return c.expandNoting(text, func(string) {}) }
 
 // expandNoting is expand, and calls note with each name that it replaces.
@@ -50,12 +50,14 @@ func (c *Config) expandNoting(text string, note func(name string)) (string, erro
 	}
 }
 
-// variable returns the value of ${name}, and whether there is one. name is a key, env.NAME or env.NAME:-fallback.
+// variable returns the value of ${name}, and whether there is one. name is a key, env.NAME,
+// env.NAME:-fallback, or env.NAME-fallback, which keeps an empty value.
 func (c *Config) variable(name string) (string, bool) {
 	if env, ok := strings.CutPrefix(name, "env."); ok {
-		env, fallback, hasFallback := strings.Cut(env, ":-")
+		env, fallback, hasFallback := strings.Cut(env, "-")
+		env, replacesEmpty := strings.CutSuffix(env, ":")
 		value, isSet := c.env[env]
-		if value == "" && hasFallback {
+		if hasFallback && (!isSet || (value == "" && replacesEmpty)) {
 			return fallback, true
 		}
 		return value, isSet

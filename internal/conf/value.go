@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // Kind is the type of a key's value.
@@ -20,7 +22,7 @@ const (
 	KindString   Kind = "string"
 	KindAddress  Kind = "address"  // host:port, or a host, which gets the port of the default
 	KindList     Kind = "list"     // comma-separated
-	KindBool     Kind = "bool"     // true or false
+	KindBool     Kind = "bool"     // true or false, or on or off
 	KindInt      Kind = "int"      // whole number
 	KindFloat    Kind = "float"    // number
 	KindSize     Kind = "size"     // bytes: 4MB, 5GB, 1048576
@@ -29,7 +31,7 @@ const (
 
 // parse converts text to the Go type of k's kind and checks that the value is allowed.
 func (k Key) parse(text string) (any, error) {
-	text = strings.TrimSpace(text)
+	text = usertext.Trim(text)
 	v, err := k.Kind.parse(text, k.Default)
 	if err != nil {
 		return nil, err
@@ -87,7 +89,7 @@ func (kind Kind) parse(text, fallback string) (any, error) {
 	case KindList:
 		return ParseList(text), nil
 	case KindBool:
-		return parseBool(text)
+		return usertext.ParseBool(text)
 	case KindInt:
 		n, err := strconv.Atoi(text)
 		if err != nil {
@@ -108,16 +110,6 @@ func (kind Kind) parse(text, fallback string) (any, error) {
 	default:
 		return text, nil
 	}
-}
-
-func parseBool(text string) (bool, error) {
-	switch strings.ToLower(text) {
-	case "true":
-		return true, nil
-	case "false":
-		return false, nil
-	}
-	return false, errors.New("want true or false")
 }
 
 // ParseList splits a comma-separated list and drops blanks and empty entries.

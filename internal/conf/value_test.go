@@ -36,7 +36,7 @@ func TestParseDuration(t *testing.T) {
 			t.Errorf("%q: got %v, want %v", in, got, want)
 		}
 	}
-	for _, in := range []string{"", "30", "-1s", "s", "1y", "999999999999d", "d", "1d2", "1h-5m", "1 2h", "100000d100000d"} {
+	for _, in := range []string{"", "30", "-1s", "s", "1 month", "999999999999d", "d", "1d2", "1h-5m", "1 2h", "100000d100000d"} {
 		if got, err := ParseDuration(in); err == nil {
 			t.Errorf("%q: %s", in, got)
 		}
@@ -62,7 +62,7 @@ func TestParseAddress(t *testing.T) {
 }
 
 func TestParseXML(t *testing.T) {
-	props, err := ParseXML(strings.NewReader(`<?xml version="1.0"?>
+	props, err := ParseXML([]byte(`<?xml version="1.0"?>
 <?xml-stylesheet type="text/xsl" href="configuration.xsl"?>
 <!-- comment -->
 <configuration>
@@ -74,7 +74,7 @@ func TestParseXML(t *testing.T) {
   <property name="b" value="2"/>
   <property><name>c</name></property>
 </configuration>`))
-	want := []Property{{"a", "1 & 2"}, {"b", "2"}, {"c", ""}}
+	want := []Property{{"a", "1 & 2", true}, {"b", "2", false}, {"c", "", false}}
 	if err != nil {
 		t.Fatalf("ParseXML: got %v, want no error", err)
 	}
@@ -91,13 +91,17 @@ func TestParseXML(t *testing.T) {
 		"<configuration>":                    "unexpected EOF",
 		"<config/>":                          "line 1: want one <configuration>",
 		"<configuration/>\n<configuration/>": "line 2: want one <configuration>",
-		"<configuration>\n<property><value>1</value></property></configuration>": "line 2: property without a name",
-		"<configuration><xi:include href='x'/></configuration>":                  "want <property>, got <include>",
-		"<configuration>a=b</configuration>":                                     "text outside",
-		"<configuration>&xxe;</configuration>":                                   "entity",
-		"<configuration>" + strings.Repeat(" ", maxFile) + "</configuration>":    "more than",
+		"<configuration>\n<property><value>1</value></property></configuration>":        "line 2: property without a name",
+		"<configuration><xi:include href='x'/></configuration>":                         "want <property>, got <include>",
+		"<configuration>a=b</configuration>":                                            "text outside",
+		"<configuration>&xxe;</configuration>":                                          "entity",
+		`<configuration><property name="a"><vaule>1</vaule></property>`:                 "unexpected <vaule>",
+		`<configuration><property name="a"><value>1</value><value>2</value></property>`: "unexpected <value>",
+		`<configuration><property name="a"><value>p<b/>w</value></property>`:            "unexpected <value>",
+		`<configuration><property name="a">true</property>`:                             "outside of <value>",
+		`<configuration><property name="a" final="maybe"/>`:                             "<final> of a",
 	} {
-		if _, err := ParseXML(strings.NewReader(in)); err == nil || !strings.Contains(err.Error(), part) {
+		if _, err := ParseXML([]byte(in)); err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("%.60s: got %v, want an error with %q", in, err, part)
 		}
 	}
@@ -130,7 +134,7 @@ func TestDumpHidesSecrets(t *testing.T) {
 	if err := c.WriteXML(&page); err != nil {
 		t.Fatal(err)
 	}
-	props, err := ParseXML(strings.NewReader(page.String()))
+	props, err := ParseXML([]byte(page.String()))
 	if err != nil {
 		t.Errorf("ParseXML: got %v, want no error", err)
 	} else if len(props) != len(keys) {

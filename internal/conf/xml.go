@@ -1,27 +1,35 @@
 package conf
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
-)
 
-// maxFile is the maximum size of a configuration file, in bytes.
-const maxFile = 4 << 20
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
+)
 
 // Property is one entry of a configuration file.
 type Property struct {
 	Name, Value string
+	IsFinal     bool // no later entry may change the value
 }
 
 // xmlProperty covers both forms that Hadoop accepts: elements and attributes.
 type xmlProperty struct {
-	Name      *string `xml:"name"`
-	Value     *string `xml:"value"`
-	NameAttr  string  `xml:"name,attr"`
-	ValueAttr string  `xml:"value,attr"`
+	Name     string `xml:"name,attr"`
+	Value    string `xml:"value,attr"`
+	Final    string `xml:"final,attr"`
+	Text     string `xml:",chardata"`
+	Children []struct {
+		XMLName xml.Name
+		Text    string     `xml:",chardata"`
+		Nested  []struct{} `xml:",any"`
+	} `xml:",any"`
 }
 
 // ParseXML reads a Hadoop configuration file:
@@ -30,20 +38,15 @@ type xmlProperty struct {
 //	  <property><name>key</name><value>text</value></property>
 //	</configuration>
 //
-// It ignores descriptions, tags and <final>: there is only one file, and -D overrides it like
-// Hadoop's Configuration.set. Includes are errors, because settings would be lost if they were ignored.
-// Errors contain the line number.
-func ParseXML(r io.Reader) ([]Property, error) {
-	limited := &io.LimitedReader{R: r, N: maxFile + 1}
-	d := xml.NewDecoder(limited)
+// It ignores descriptions and tags. Includes and unknown elements are errors, because settings would be lost if they
+// were ignored. Errors contain the line number.
+func ParseXML(text []byte) ([]Property, error) {
+	d := xml.NewDecoder(bytes.NewReader(text))
 	var props []Property
 	inRoot := false  // between <configuration> and its end tag
 	sawRoot := false // <configuration> has begun
 	for {
 		tok, err := d.Token()
-		if limited.N <= 0 {
-			return nil, fmt.Errorf("more than %d bytes", maxFile)
-		}
 		if errors.Is(err, io.EOF) {
 			if !sawRoot {
 				return nil, errors.New("no <configuration> element")
@@ -88,17 +91,29 @@ func parseProperty(d *xml.Decoder, t xml.StartElement) (Property, error) {
 		return Property{}, err
 	}
 	// Name and value can be attributes, as in <property name="a" value="b"/>, or child elements, which take precedence.
-	p := Property{Name: x.NameAttr, Value: x.ValueAttr}
-	if x.Name != nil {
-		p.Name = *x.Name
+	unread := map[string]*string{"name": &x.Name, "value": &x.Value, "final": &x.Final}
+	for _, child := range x.Children {
+		switch element := child.XMLName.Local; {
+		case slices.Contains([]string{"description", "tag", "source"}, element):
+		case unread[element] == nil || len(child.Nested) > 0:
+			return Property{}, errorAtLine(d, "unexpected <%s>: a property has one <name> and one <value>, "+
+				"with only text in them", element)
+		default:
+			*unread[element] = child.Text
+			delete(unread, element)
+		}
 	}
-	if x.Value != nil {
-		p.Value = *x.Value
-	}
-	if p.Name = strings.TrimSpace(p.Name); p.Name == "" {
+	name := usertext.Trim(x.Name)
+	isFinal, err := usertext.ParseBool(cmp.Or(usertext.Trim(x.Final), "false"))
+	switch {
+	case name == "":
 		return Property{}, errorAtLine(d, "property without a name")
+	case unread["value"] != nil && usertext.Trim(x.Text) != "":
+		return Property{}, errorAtLine(d, "%s has text outside of <value>", name)
+	case err != nil:
+		return Property{}, errorAtLine(d, "<final> of %s: %v", name, err)
 	}
-	return p, nil
+	return Property{Name: name, Value: x.Value, IsFinal: isFinal}, nil
 }
 
 // errorAtLine returns an error with the current line of the decoder.

@@ -48,6 +48,8 @@ type Program struct {
 	Diskless bool
 	// MemoryShare returns this process's part of a budget that it shares with its parent; nil: the budget is its own.
 	MemoryShare func(memory.Budget) memory.Budget
+	// Role says which settings the program uses.
+	Role conf.Role
 	// InheritsSettings says that the settings come from a parent process, which has already checked them.
 	InheritsSettings bool
 	// Open starts the server and returns when it listens. The server may become ready later; see
@@ -75,8 +77,12 @@ func (p Program) Run(ctx context.Context, args, environ []string, out, errout io
 	if code != keepRunning {
 		return code
 	}
-	c, err := conf.Load(conf.Options{File: opts.conf, Defines: opts.defines, Environ: environ,
-		IsServer: !opts.health && !p.InheritsSettings})
+	sources := conf.Options{File: opts.conf, Defines: opts.defines, Environ: environ}
+	if !opts.health && !p.InheritsSettings {
+		sources.IsServer = true
+		sources.Role = p.Role
+	}
+	c, err := conf.Load(sources)
 	if err != nil {
 		fmt.Fprintf(errout, "%s: %v\n", p.Name, err)
 		return ExitFailure

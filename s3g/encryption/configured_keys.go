@@ -5,6 +5,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // ReadKeys returns the keys of server-side encryption that the settings name, as the text of a key file, or nil if
@@ -22,7 +23,11 @@ func configuredKeys(c *conf.Config, read func(path string) ([]byte, error)) ([]b
 		return []byte(strings.NewReplacer(",", "\n", " ", "\n").Replace(keys) + "\n"), nil
 	}
 	if file := c.String("ozone.s3g.sse.key.file"); file != "" {
-		return read(file)
+		content, err := read(file)
+		if err != nil {
+			return nil, err
+		}
+		return usertext.Decode(content), nil
 	}
 	return nil, nil
 }

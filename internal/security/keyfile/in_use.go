@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // Keeps reports whether the present content of a key file has every line that the file had when it was loaded.
@@ -12,11 +14,11 @@ func Keeps(present, loaded []byte) bool { return len(Dropped(present, loaded)) =
 // Dropped returns the lines that a key file had when it was loaded, and that its present content lacks.
 func Dropped(present, loaded []byte) (dropped []byte) {
 	lines := map[string]bool{"": true} // an empty line is never missed
-	for line := range bytes.Lines(present) {
-		lines[string(bytes.TrimSpace(line))] = true
+	for line := range bytes.Lines(usertext.Decode(present)) {
+		lines[usertext.Trim(string(line))] = true
 	}
-	for line := range bytes.Lines(loaded) {
-		if !lines[string(bytes.TrimSpace(line))] {
+	for line := range bytes.Lines(usertext.Decode(loaded)) {
+		if !lines[usertext.Trim(string(line))] {
 			dropped = append(dropped, line...)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // Size is the size of a key in bytes.
@@ -25,7 +26,7 @@ var ErrLost = errors.New("the disk has lost the content")
 
 // Parse parses the text of a key. The error does not contain the text.
 func Parse(text string) ([]byte, error) {
-	key, err := hex.DecodeString(strings.TrimSpace(text))
+	key, err := hex.DecodeString(usertext.Trim(string(usertext.Decode([]byte(text)))))
 	if err != nil || len(key) != Size {
 		return nil, fmt.Errorf("a key is %d hex digits, as `openssl rand -hex %d` prints them", 2*Size, Size)
 	}
@@ -34,6 +35,7 @@ func Parse(text string) ([]byte, error) {
 
 // ParseList parses one or more keys, which are separated by white space or commas.
 func ParseList(text string) (keys [][]byte, _ error) {
+	text = string(usertext.Decode([]byte(text)))
 	for field := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
 		key, err := Parse(field)
 		if err != nil {
@@ -59,7 +61,7 @@ func Read(path string) ([]byte, error) {
 		return nil, fmt.Errorf("every user of this machine has access to the key in %s (mode %04o): chmod o= %[1]s",
 			path, mode)
 	}
-	content, err := os.ReadFile(path)
+	content, err := usertext.ReadBytes(path, usertext.MaxFile) // not decoded, because copies are compared bytewise
 	badSector := err != nil && sectors.FindBad(path) != nil
 	zeroed := bytes.HasPrefix(content, make([]byte, Size)) // a key file is text, and so has no zero bytes
 	if badSector || zeroed {

@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // KindS3 and the others are the kinds of encryption, with their values in om.
@@ -45,8 +46,8 @@ const maxKeyID = 64
 // well as SSE-S3. Errors never contain a key.
 func ParseKeyring(text []byte) (*Keyring, error) {
 	ring := &Keyring{keys: map[string][][]byte{}}
-	for i, line := range strings.Split(string(text), "\n") {
-		line = strings.TrimSpace(line)
+	for i, line := range strings.Split(string(usertext.Decode(text)), "\n") {
+		line = usertext.Trim(line)
 		if line == "" || line[0] == '#' {
 			continue
 		}
@@ -192,7 +193,8 @@ func (k *Keyring) Unwrap(id string, wrapped []byte) (DataKey, error) {
 // unwrap decrypts a data key with the master key that has the given id. A nil keyring has no keys.
 func (k *Keyring) unwrap(kind, id, encryptionContext string, wrapped []byte) (key DataKey, err error) {
 	bareID := strings.TrimPrefix(id, kmsARNPrefix) // SSE-KMS stores the id in the form of an ARN
-	if k == nil || k.keys[bareID] == nil {
+	name := nameOfKey(id)
+	if k == nil || k.keys[name] == nil {
 		return key, fmt.Errorf("%w: %q", ErrUnknownKey, id)
 	}
 
@@ -203,7 +205,7 @@ func (k *Keyring) unwrap(kind, id, encryptionContext string, wrapped []byte) (ke
 	}
 
 	// After a rotation, several master keys can share an id, so try each of them.
-	for _, master := range k.keys[bareID] {
+	for _, master := range k.keys[name] {
 		if key, err = Unwrap(master, kind, associatedData, wrapped); err == nil {
 			return key, nil
 		}
@@ -214,10 +216,13 @@ func (k *Keyring) unwrap(kind, id, encryptionContext string, wrapped []byte) (ke
 // kmsARNPrefix turns the id of a key into an ARN in MinIO's form.
 const kmsARNPrefix = "arn:aws:kms:"
 
+// nameOfKey returns the name in the id of a key. Stored ids may have the byte order mark of the file with their key.
+func nameOfKey(id string) string { return usertext.Trim(strings.TrimPrefix(id, kmsARNPrefix)) }
+
 // kmsKey returns the first key with the name in an id of aws:kms, which MinIO also writes as an ARN. It is nil if
 // there is none.
 func (k *Keyring) kmsKey(id string) (master []byte, name string) {
-	name = strings.TrimPrefix(id, kmsARNPrefix)
+	name = nameOfKey(id)
 	if k == nil || k.keys[name] == nil {
 		return nil, name
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
@@ -149,7 +150,9 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 				return err
 			}
 
-			makeFoldersAbsolute(args, before.Disks)
+			if err := makeFoldersAbsolute(args, before.Disks); err != nil {
+				return err
+			}
 			add, remove := pickDisks(args)
 			if err := c.ChangeDisks(ctx, add, remove, force); err != nil {
 				return err
@@ -173,13 +176,19 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 
 // makeFoldersAbsolute replaces the folders in args by their absolute paths, because the server may have another working
 // directory. An argument that is the id of a known disk stays as it is.
-func makeFoldersAbsolute(args []string, known []client.StoreDisk) {
+func makeFoldersAbsolute(args []string, known []client.StoreDisk) error {
 	for i, arg := range args {
 		isID := slices.ContainsFunc(known, func(disk client.StoreDisk) bool { return disk.ID == arg })
-		if !isID {
-			args[i] = absolute(arg)
+		if isID {
+			continue
 		}
+		dir, err := datafolder.ParseOne(arg)
+		if err != nil {
+			return cli.Usagef("%v", err)
+		}
+		args[i] = absolute(dir)
 	}
+	return nil
 }
 
 // printDiskChange prints advice and the new table of disks after a disk was added, removed or both. "" stands for none.
@@ -271,9 +280,9 @@ all disks that are left, while the server is stopped. If none of them has a copy
   ozone admin disk recover /disk5 /disk6 --metadata /tmp/restored`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var o disks.Options
-			dirs, err := cli.ExpandFolders(args...)
+			dirs, err := datafolder.Parse(args...)
 			if err != nil {
-				return err
+				return cli.Usagef("%v", err)
 			}
 			for _, dir := range dirs {
 				o.Paths = append(o.Paths, absolute(dir))
@@ -298,7 +307,7 @@ If the others can be mounted again, do that instead: changes that only they have
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&metadata, "metadata", "", "take the metadata from this restored `directory`")
+	cli.FolderFlag(cmd.Flags(), &metadata, "metadata", "take the metadata from this restored `directory`")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return cmd
 }

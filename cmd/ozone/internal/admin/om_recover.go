@@ -33,7 +33,7 @@ follow it. The other metadata servers join it when they are started with empty d
 			return recoverOM(cmd.Context(), s, dir, yes)
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "", "the `directory` of the stopped metadata server (ozone.om.db.dirs)")
+	cli.FolderFlag(cmd.Flags(), &dir, "dir", "the `directory` of the stopped metadata server (ozone.om.db.dirs)")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return cmd
 }

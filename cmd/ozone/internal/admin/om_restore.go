@@ -51,7 +51,7 @@ They keep all their blocks, also those that the backup does not know.
 			return restoreOM(cmd.Context(), s, args[0], to, id)
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "", "the new metadata `directory` (ozone.om.db.dirs)")
+	cli.FolderFlag(cmd.Flags(), &to, "to", "the new metadata `directory` (ozone.om.db.dirs)")
 	cmd.Flags().StringVar(&id, "id", "", "the `id` of the metadata server that will use it (default: ozone.om.node.id)")
 	return cmd
 }

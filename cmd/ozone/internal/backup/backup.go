@@ -39,6 +39,14 @@ minute. "ozone backup run" adds one now.
 		newResumeCommand(s), newPasswordCommand(s), newForgetCommand(s))
 }
 
+// parseRepository replaces the first argument by the address that it stands for.
+func parseRepository(_ *cobra.Command, args []string) (err error) {
+	if args[0], err = backup.ParseAddress(args[0]); err != nil {
+		return cli.Usagef("%v", err)
+	}
+	return nil
+}
+
 // withErrorCode makes sure that the message of err begins with an error code, because a failed command must print
 // "CODE message". Errors that lack a code get ozerr.Unavailable.
 func withErrorCode(err error) error {
@@ -111,7 +119,8 @@ func newListCommand(s *cli.Session) *cobra.Command {
 "restore --point" accepts. It needs no running store.
 
   ozone backup list /mnt/usb/store1`,
-		RunE: func(cmd *cobra.Command, args []string) error { return runList(cmd.Context(), s, args[0], all) },
+		PreRunE: parseRepository,
+		RunE:    func(cmd *cobra.Command, args []string) error { return runList(cmd.Context(), s, args[0], all) },
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "one line for each restore point")
 	return cmd
@@ -232,7 +241,8 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 To try the encryption keys of the objects, the command unpacks the metadata in TMPDIR.
 
   ozone backup verify /mnt/usb/store1`,
-		RunE: func(cmd *cobra.Command, args []string) error { return runVerify(cmd.Context(), s, args[0]) },
+		PreRunE: parseRepository,
+		RunE:    func(cmd *cobra.Command, args []string) error { return runVerify(cmd.Context(), s, args[0]) },
 	}
 }
 

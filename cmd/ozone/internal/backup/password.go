@@ -10,11 +10,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // newPasswordCommand returns "ozone backup password".
 func newPasswordCommand(s *cli.Session) *cobra.Command {
-	return &cobra.Command{
+	var oldFile string
+	cmd := &cobra.Command{
 		Use:   "password <repository>",
 		Short: "Change the password of a backup",
 		Long: `Change the password of a backup from OZONE_BACKUP_PASSWORD to the first line of standard input.
@@ -22,7 +24,12 @@ The new password then opens all restore points. Stop the store first, or restart
 
 The data are not encrypted again. If an attacker has had the old password, begin a new backup.
 
-  ozone backup password /mnt/usb/store1 < new-password.txt`,
+Spaces around a password do not count. If a backup has a password with such spaces, in UTF-16
+or with ${...}, --old-file opens it with the very bytes of the first line of a file.
+
+  ozone backup password /mnt/usb/store1 < new-password.txt
+  ozone backup password /mnt/usb/store1 --old-file password.txt < password.txt`,
+		PreRunE: parseRepository,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings, err := s.OutgoingConfig() // includes the CAs to trust if the repository is in another store
 			if err != nil {
@@ -32,8 +39,19 @@ The data are not encrypted again. If an attacker has had the old password, begin
 			if err != nil {
 				return err
 			}
-			lines := bufio.NewScanner(s.In)
-			if !lines.Scan() || lines.Text() == cfg.Password {
+			if oldFile != "" {
+				content, err := usertext.ReadBytes(oldFile, usertext.MaxFile)
+				if err != nil {
+					return cli.Usagef("--old-file: %v", err)
+				}
+				_, line, _ := bufio.ScanLines(content, true)
+				cfg.Password = string(line)
+			}
+			typed, err := usertext.ReadNewSecret(s.In, s.Err, "new password")
+			if err != nil {
+				return cli.Usagef("%v", err)
+			}
+			if typed == cfg.Password {
 				return cli.Usagef("pass a new password on standard input")
 			}
 
@@ -47,7 +65,7 @@ The data are not encrypted again. If an attacker has had the old password, begin
 				// The change writes a new key file. Like every new file of a backup, it gets an object lock for twice
 				// the retention period.
 				lockUntil := time.Now().Add(2 * cfg.Keep)
-				oldPasswordStillWorks, err = repo.ChangePassword(cmd.Context(), lines.Text(), lockUntil)
+				oldPasswordStillWorks, err = repo.ChangePassword(cmd.Context(), typed, lockUntil)
 				return err
 			}
 			if repo.OnDisk() {
@@ -62,4 +80,6 @@ The data are not encrypted again. If an attacker has had the old password, begin
 			return s.PrintIfOK(withErrorCode(err), "The password is changed. Start the store with the new one.\n")
 		},
 	}
+	cmd.Flags().StringVar(&oldFile, "old-file", "", "`file` with the old password, which is taken byte for byte")
+	return cmd
 }

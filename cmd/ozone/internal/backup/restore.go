@@ -22,6 +22,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/typedtime"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
@@ -79,13 +80,14 @@ type restoring struct {
 func newRestoreCommand(s *cli.Session) *cobra.Command {
 	r := &restoring{Session: s}
 	cmd := &cobra.Command{
-		Use:   "restore <repository> [folder...]",
-		Short: "Restore a store, a bucket or single objects from a backup",
-		Long:  restoreLong,
+		Use:     "restore <repository> [folder...]",
+		Short:   "Restore a store, a bucket or single objects from a backup",
+		Long:    restoreLong,
+		PreRunE: parseRepository,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			folders, err := cli.ExpandFolders(args[1:]...)
+			folders, err := datafolder.Parse(args[1:]...)
 			if err != nil {
-				return err
+				return cli.Usagef("%v", err)
 			}
 			r.folders = folders
 			r.bucket = cli.BucketName(r.bucket)
@@ -122,7 +124,8 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 	f.Var(cli.Parsed(&r.Attacked, "time", "", parseTime), "attacked", "ignore what was stored in the bucket after this")
 	f.StringVar(&r.wish.Name, "point", "", "the restore point with this `name`, as \"ozone backup list\" shows it")
 	f.BoolVar(&r.Incomplete, "incomplete", false, "use a restore point although some of its objects are missing")
-	f.StringVar(&r.OMDir, "om-dir", "", "for a cluster: the metadata `directory` of its first OM (ozone.om.db.dirs)")
+	cli.FolderFlag(f, &r.OMDir, "om-dir",
+		"for a cluster: the metadata `directory` of its first OM (ozone.om.db.dirs)")
 	f.StringVar(&r.OMID, "id", "", "for a cluster: the `id` of that OM (default: ozone.om.node.id)")
 	f.StringVar(&r.bucket, "bucket", "", "copy only the bucket with this `name` into a running store")
 	f.StringVarP(&r.endpoint, "endpoint", "e", "", "for --bucket: the `URL` of that store's S3 gateway")

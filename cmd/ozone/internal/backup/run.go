@@ -51,6 +51,7 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
   export OZONE_BACKUP_PASSWORD=...
   ozone backup run --new /mnt/usb/store1     # the first time
   ozone backup run /mnt/usb/store1`,
+		PreRunE: parseRepository,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			// Save memory with frequent garbage collections. They are cheap, because most of the heap has no pointers.
 			oldPercent := debug.SetGCPercent(15)
@@ -201,7 +202,7 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	local := localStore(s, om)
 	if noneConfigured && local.EncryptionKeys != "" {
 		source = local.EncryptionKeysFile()
-		keys, err = os.ReadFile(source)
+		keys, err = backup.ReadKeyFile(source)
 	} else if noneConfigured {
 		source = "MINIO_KMS_SECRET_KEY"
 		keys, err = minIOKeys(s.Vars, settings.Clone())

@@ -1,11 +1,11 @@
 package cli
 
 import (
-	"bufio"
 	"fmt"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // Confirm asks for confirmation before what is deleted. It returns an error unless the answer
@@ -32,6 +32,6 @@ func confirmed(s *Session) error {
 // AskYes asks whether to go on and reports whether the answer is "yes".
 func AskYes(s *Session) bool {
 	fmt.Fprint(s.Out, "Enter 'yes' to go on: ")
-	answer, _ := bufio.NewReader(s.In).ReadString('\n')
+	answer, _ := usertext.NewReader(s.In).ReadString('\n')
 	return strings.TrimSpace(answer) == "yes"
 }

@@ -78,13 +78,14 @@ const dialTimeout = 3 * time.Second
 const OMAddressKey = "ozone.om.address"
 
 // Config loads the configuration that the global flags select and prints its warnings.
-func (s *Session) Config() (*conf.Config, error) { return s.loadConfig(false) }
+func (s *Session) Config() (*conf.Config, error) { return s.loadConfig(0) }
 
 // ServerConfig is Config for a command that runs a store, see conf.Options.IsServer.
-func (s *Session) ServerConfig() (*conf.Config, error) { return s.loadConfig(true) }
+func (s *Session) ServerConfig() (*conf.Config, error) { return s.loadConfig(conf.RoleStore) }
 
-func (s *Session) loadConfig(isServer bool) (*conf.Config, error) {
-	c, err := conf.Load(conf.Options{File: s.confPath, Defines: s.defines, Environ: s.Vars, IsServer: isServer})
+func (s *Session) loadConfig(role conf.Role) (*conf.Config, error) {
+	c, err := conf.Load(conf.Options{File: s.confPath, Defines: s.defines, Environ: s.Vars,
+		IsServer: role != 0, Role: role})
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
 	}

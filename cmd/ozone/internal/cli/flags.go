@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/spf13/pflag"
+
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 )
 
 // Parsed returns the value of a flag that sets *to with parse. The help shows kind, and text as the default.
@@ -29,6 +31,11 @@ func (p *parsed[T]) Set(text string) (err error) {
 func (p *parsed[T]) String() string { return p.text }
 
 func (p *parsed[T]) Type() string { return p.kind }
+
+// FolderFlag defines a flag that stores the path of a folder for data in *dir.
+func FolderFlag(f *pflag.FlagSet, dir *string, name, usage string) {
+	f.Var(Parsed(dir, "string", "", datafolder.ParseOne), name, usage)
+}
 
 // PositiveFlag defines a flag that stores a number of at least 1 in *n. value is the default.
 func PositiveFlag[T int | int64](f *pflag.FlagSet, n *T, name, shorthand string, value T, usage string) {

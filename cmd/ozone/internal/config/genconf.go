@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
@@ -31,7 +32,11 @@ description, commented out. An existing file is kept.
 	}
 }
 
-func runGenconf(dir string, out io.Writer) error {
+func runGenconf(folder string, out io.Writer) error {
+	dir, err := datafolder.ParseOne(folder)
+	if err != nil {
+		return cli.Usagef("%v", err)
+	}
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}

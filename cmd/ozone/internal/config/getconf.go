@@ -42,6 +42,9 @@ ozone-site.xml (--conf, OZONE_CONF_DIR), an environment variable OZONE-SITE.XML_
 			if err != nil {
 				return err
 			}
+			if err := c.CheckReferences(append(args, o.key)...); err != nil {
+				return ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
+			}
 			if o.oms {
 				return printOMs(c, s.Out)
 			}

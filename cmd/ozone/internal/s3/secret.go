@@ -1,19 +1,18 @@
 package s3
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 const secretHelp = `
@@ -66,11 +65,14 @@ it from the first line of standard input, which keeps it out of process listings
   ozone s3 setsecret -u alice -s correct-horse-battery
   ozone s3 setsecret -u alice < secret.txt` + secretHelp,
 		RunE: onSecrets(s, func(ctx context.Context, c cli.Cluster) error {
+			var err error
 			if secret == "" {
-				var err error
-				if secret, err = readLine(s.In); err != nil {
-					return err
-				}
+				secret, err = usertext.ReadNewSecret(s.In, s.Err, "secret")
+			} else if secret, err = usertext.Secret(secret); err != nil {
+				err = fmt.Errorf("--secret: %w", err)
+			}
+			if err != nil {
+				return ozerr.New(ozerr.InvalidArgument, "%v", err)
 			}
 			name := cmp.Or(user, s.User)
 			if err := c.SetSecret(ctx, name, secret); err != nil {
@@ -143,15 +145,6 @@ func userFlag(cmd *cobra.Command, user *string) {
 
 func exportFlag(cmd *cobra.Command, export *bool) {
 	cmd.Flags().BoolVarP(export, "export", "e", false, "print shell export commands")
-}
-
-// readLine returns the first line of r without its end.
-func readLine(r io.Reader) (string, error) {
-	line, err := bufio.NewReader(r).ReadString('\n')
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return strings.TrimRight(line, "\r\n"), err
 }
 
 func printSecret(w io.Writer, name, secret string, export bool) {

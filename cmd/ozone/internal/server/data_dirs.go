@@ -2,9 +2,11 @@ package server
 
 import (
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
@@ -26,34 +28,45 @@ func defaultFolders(host string) []string {
 // dataDirs returns the folders for the data: the arguments, or MINIO_VOLUMES, or the one of the
 // image. In a cluster, they are URLs.
 func dataDirs(env *environment, args []string) ([]string, error) {
-	args, err := argumentsOrDefault(env, args)
-	if err != nil {
-		return nil, err
+	const variable = "MINIO_VOLUMES"
+	volumes := strings.Fields(env.get(variable)) // read in any case, so that it is not reported as unsupported
+	var err error
+	var overridden []string
+	if len(args) == 0 {
+		if args, err = orImageDir(volumes); err != nil {
+			return nil, err
+		}
+		// A store may have begun in other folders while a byte order mark hid the line of the file.
+		if inEnvironment, isFromFile := env.replaced[variable]; isFromFile {
+			others, _ := orImageDir(strings.Fields(inEnvironment)) // with an error, no store has begun there
+			overridden, _ = datafolder.Parse(others...)
+		}
 	}
-	var dirs []string
+	if len(args) == 0 {
+		return nil, cli.Usagef("missing argument <DIR>, the folder for the data")
+	}
 	for _, arg := range args {
 		if strings.Count(arg, "://") > 1 {
 			return nil, cli.Usagef("%q has several URLs: give each one as an argument of its own", arg)
 		}
-		expanded, err := cli.ExpandFolders(arg)
-		if err != nil {
-			return nil, err
-		}
-		dirs = append(dirs, expanded...)
 	}
-	if len(dirs) == 0 {
-		return nil, cli.Usagef("missing argument <DIR>, the folder for the data")
+	dirs, err := datafolder.ParseForStore(args...)
+	if err == nil && !isCluster(dirs) {
+		err = datafolder.CheckBeside(dirs, overridden...)
+	}
+	if err != nil {
+		return nil, cli.Usagef("%v", err)
 	}
 	return dirs, nil
 }
 
-// argumentsOrDefault returns args. Without any, it falls back to MINIO_VOLUMES, and then to the data folder of a
-// container image.
-func argumentsOrDefault(env *environment, args []string) ([]string, error) {
-	volumes := strings.Fields(env.get("MINIO_VOLUMES")) // read in any case, so that it is not reported as unsupported
-	if len(args) > 0 {
-		return args, nil
-	}
+// isCluster reports whether the folders are given by the URLs of their machines.
+func isCluster(dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(dir, "://") })
+}
+
+// orImageDir returns volumes or, without any, the data folder of a container image, if there is one.
+func orImageDir(volumes []string) ([]string, error) {
 	if len(volumes) > 0 {
 		return volumes, nil
 	}

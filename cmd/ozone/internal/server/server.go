@@ -23,6 +23,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/version"
@@ -89,10 +90,9 @@ single-drive MinIO is converted once, and MinIO's files stay as they are. Other 
 	f.SortFlags = false
 	f.StringVar(&o.address, "address", "", "`host:port` of S3 (default :9000)")
 	f.StringVar(&o.consoleAddress, "console-address", "", "`host:port` of the web console (default: that of S3)")
-	f.StringVarP(&o.certsDir, "certs-dir", "S", "",
+	f.VarP(cli.Parsed(&o.certsDir, "string", "", datafolder.ParseOne), "certs-dir", "S",
 		"`folder` with public.crt and private.key for HTTPS (default ~/.minio/certs)")
-	f.StringVar(&o.TablesDir, "metadata-dir", "",
-		"`folder` on an SSD for the metadata database, with several disks")
+	cli.FolderFlag(f, &o.TablesDir, "metadata-dir", "`folder` on an SSD for the metadata database, with several disks")
 	f.StringVar(&o.foldersFile, "folders-file", "",
 		"`file` instead of ~/.ozone/folders; no new store is created in other folders")
 	f.BoolVar(&o.quiet, "quiet", false, "print only warnings and errors")
@@ -220,8 +220,7 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 	o.FormerFolders = o.formerFolders(s.Home)
 	o.Host.LaunchOM = cmdlocal.OMProcess(s) // a store with several folders runs om as a separate process
 
-	isCluster := slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(dir, "://") })
-	if isCluster {
+	if isCluster(dirs) {
 		if o.Machine, err = configureMachine(ctx, c, env, dirs); err != nil {
 			return "", err
 		}

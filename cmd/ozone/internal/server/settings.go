@@ -190,7 +190,7 @@ func (e *environment) apply(c *conf.Config, source string, settings map[string]s
 		}
 		if c.IsSet(key) {
 			e.warnings = append(e.warnings, fmt.Sprintf("%s: %s overrides %s", c.Source(key), key, source))
-		} else if err := c.Set(key, value, source); err != nil {
+		} else if err := cmp.Or(c.Set(key, value, source), c.CheckReferences(key)); err != nil {
 			return cli.Usagef("%v", err)
 		}
 	}

@@ -31,7 +31,7 @@ func (e *environment) singleSignOn(set map[string]string) error {
 	}
 	for _, name := range names {
 		hasNoEffect := strings.HasPrefix(name, openIDPrefix) && !e.read[name]
-		if hasNoEffect && !isOff(e.get(name)) {
+		if hasNoEffect && !e.spells(name, false) {
 			return cli.Usagef("%s is not supported, or its provider has no %sCONFIG_URL: "+
 				"see docs/guides/single-sign-on.md", name, openIDPrefix)
 		}
@@ -45,11 +45,9 @@ func (e *environment) addIdentityProvider(id string, settings map[string]string)
 	// The server refuses to start if any OpenID variable is left unread. So read even those of a disabled provider.
 	providerSettings := e.readIdentityProvider(id)
 
-	switch enable := e.get(openIDPrefix + "ENABLE" + id); {
-	case isOff(enable):
+	switch {
+	case !e.isOn(openIDPrefix+"ENABLE"+id, true):
 		return nil
-	case enable != "" && !isOn(enable):
-		return cli.Usagef("%sENABLE%s must be on or off", openIDPrefix, id)
 	case settings["mini.s3g.openid.config.url"] != "":
 		return cli.Usagef("%sCONFIG_URL%s names a second identity provider, but single sign-on supports one: "+
 			"see docs/guides/single-sign-on.md", openIDPrefix, id)
