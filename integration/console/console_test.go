@@ -41,6 +41,7 @@ func TestConsole(t *testing.T) {
 	t.Run("commands", func(t *testing.T) { consoleCommands(t, ctx) })
 	t.Run("tables", func(t *testing.T) { consoleTables(t, ctx) })
 	t.Run("properties", func(t *testing.T) { consoleKeepsProperties(t, ctx) })
+	t.Run("typed text", func(t *testing.T) { consoleTypedText(t, ctx) })
 	t.Run("refused upload", func(t *testing.T) { consoleRefusedUpload(t, ctx) })
 	t.Run("secure", func(t *testing.T) { consoleSecure(t, ctx) })
 	t.Run("media", func(t *testing.T) { sharedMedia(t, ctx) })

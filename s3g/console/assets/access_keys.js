@@ -1,6 +1,6 @@
 // The access keys of users. The secret of a key is shown once, when it is created.
 
-import { ask, copy, field, guard, h, icon, iconButton, open, problem, select, time } from './dom.js';
+import { ask, copy, endOfDay, field, guard, h, icon, iconButton, open, problem, select, time } from './dom.js';
 import { hex, sha256, utf8 } from './hash.js';
 import { IAM } from './iam.js';
 import { templates } from './policy_editor.js';
@@ -84,7 +84,7 @@ export async function keyDialog(app, { user = '', bucket = '', created }) {
       const key = await createKey(new IAM(app.s3), user, {
         Name: name.value.trim(),
         Policy: scope.value && JSON.stringify(JSON.parse(templates[kind.value](scope.value))),
-        Expiration: lastDay.value && new Date(`${lastDay.value}T23:59:59`).toISOString(),
+        Expiration: lastDay.value && endOfDay(lastDay.value),
       });
       showKey(app, key, !user && !scope.value);
       await created?.();

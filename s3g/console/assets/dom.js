@@ -90,6 +90,9 @@ export function time(value, style = 'short') {
   return h('time', { datetime: iso, title: iso }, formats[style].format(date));
 }
 
+/** Returns the last second of the local day in a date field, as a time for requests. */
+export const endOfDay = day => new Date(`${day}T23:59:59`).toISOString();
+
 /** Replaces the children of an element. The focus remains on the control at the same position. */
 export function replace(element, children) {
   const controls = () => Array.from(element.querySelectorAll('a, button, input, summary'));

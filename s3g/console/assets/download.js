@@ -28,8 +28,10 @@ export async function downloadArchive(app, bucket, prefix, { keys, folders }) {
     const { Objects: objects, Bytes: bytes } = await (await app.s3.send('POST', { ...target, body })).json();
     const frame = h('iframe', { name: 'archive', hidden: true, title: 'Download' });
     const action = app.s3.link(target, 300, 'POST');
-    const form = h('form', { method: 'post', action, target: 'archive', hidden: true },
-      fields.map(([name, value]) => h('input', { type: 'hidden', name, value })));
+    // A form would turn each line break in a key into CRLF. So the fields are encoded here, and sent as plain text, to
+    // which the browser adds "=" and a line break.
+    const form = h('form', { method: 'post', action, enctype: 'text/plain', target: 'archive', hidden: true },
+      h('input', { type: 'hidden', name: `${new URLSearchParams(fields)}&end` }));
     document.getElementById('archive').replaceChildren(frame, form);
     form.submit();
     notify(`${name} has ${count(objects, 'object')} (${size(bytes)}).`);

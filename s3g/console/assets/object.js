@@ -1,13 +1,15 @@
 // The details of an object: preview, properties, link, versions, tags and metadata.
 
-import { choice, count, field, h, icon, iconButton, notify, open, pairs, problem, readOnly, select, size, time } from './dom.js';
+import { choice, count, endOfDay, field, h, icon, iconButton, notify, open, pairs, problem, readOnly, select, size, time } from './dom.js';
 import { copyOntoItself } from './copy.js';
 import { deleteObjects } from './delete.js';
 import { download } from './download.js';
+import { fromHeader, toHeader, toMetadata } from './header_text.js';
 import { objectSteps } from './object_steps.js';
 import { preview } from './preview.js';
 import { rename } from './rename.js';
 import { share } from './share.js';
+import { localValue } from './undo.js';
 import { versionsOf, versionTable } from './versions.js';
 import { build, children, parse, text } from './xml.js';
 
@@ -145,8 +147,8 @@ const contentHeaders = { 'content-type': 'Content type', 'cache-control': 'Cache
 const userPrefix = 'x-amz-meta-';
 
 function metadata(app, target, headers, changed) {
-  const inputs = Object.entries(contentHeaders).map(([name, label]) => [name, label, h('input', { value: headers.get(name) ?? '' })]);
-  const entries = Array.from(headers).filter(([name]) => name.startsWith(userPrefix)).map(([name, value]) => [name.slice(userPrefix.length), value]);
+  const inputs = Object.entries(contentHeaders).map(([name, label]) => [name, label, h('input', { value: fromHeader(headers.get(name) ?? '') })]);
+  const entries = Array.from(headers).filter(([name]) => name.startsWith(userPrefix)).map(([name, value]) => [name.slice(userPrefix.length), fromHeader(value)]);
   const { element, read } = pairs(entries);
   const fields = [inputs.map(([, label, input]) => field(label, input)), h('h3', {}, 'User metadata'), element];
   const locked = headers.has('x-amz-object-lock-mode') || headers.get('x-amz-object-lock-legal-hold') === 'ON';
@@ -156,8 +158,13 @@ function metadata(app, target, headers, changed) {
   }
   return editor(app.may('s3:PutObject'), fields, async () => {
     const change = { 'x-amz-copy-source-if-match': headers.get('etag'), 'x-amz-metadata-directive': 'REPLACE' };
-    for (const [name, , input] of inputs) if (input.value) change[name] = input.value;
-    for (const [name, value] of read()) change[userPrefix + name.toLowerCase()] = value;
+    // A value that the user has not edited keeps its bytes.
+    const set = (name, text, encode) => { change[name] = headers.has(name) && fromHeader(headers.get(name)) === text ? headers.get(name) : encode(text); };
+    for (const [name, , input] of inputs) if (input.value) set(name, input.value, toHeader);
+    for (const [name, value] of read()) {
+      if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) throw new Error(`“${name}” cannot be a name of metadata. Use letters from a to z, digits and hyphens.`);
+      set(userPrefix + name.toLowerCase(), value, toMetadata);
+    }
     await copyOntoItself(app.s3, target, { change }).catch(error => {
       throw error.status === 412 ? new Error('The object has been replaced meanwhile. Open it again.') : error;
     });
@@ -172,7 +179,8 @@ async function protection(app, target) {
   const [retention, legalHold] = await Promise.all(['retention', 'legal-hold'].map(async name => parse(await app.s3.document(target, name) || '<none/>')));
   const hold = h('input', { type: 'checkbox', checked: text(legalHold, 'Status') === 'ON' });
   const mode = select([['', 'None'], ['GOVERNANCE', 'Governance'], ['COMPLIANCE', 'Compliance']], text(retention, 'Mode'), { onchange: update });
-  const until = h('input', { type: 'date', value: text(retention, 'RetainUntilDate').slice(0, 10) });
+  const loaded = text(retention, 'RetainUntilDate'), loadedDay = loaded && localValue(Date.parse(loaded)).slice(0, 10);
+  const until = h('input', { type: 'date', value: loadedDay });
   const untilField = field('Until', until);
   function update() {
     untilField.hidden = !mode.value;
@@ -184,8 +192,7 @@ async function protection(app, target) {
   return editor(true, [choice(hold, 'Legal hold', 'This version cannot be deleted until the hold is removed.'), field('Retention', mode, 'With governance, some users can delete the version earlier. With compliance, no user can.'), untilField], async () => {
     const chosen = { hold: hold.checked, retention: chosenRetention() }; // the user may edit on during the requests
     if (chosen.retention !== saved.retention) {
-      const loaded = text(retention, 'RetainUntilDate');
-      const end = () => loaded.startsWith(until.value) ? loaded : new Date(until.value).toISOString();
+      const end = () => until.value === loadedDay ? loaded : endOfDay(until.value);
       await app.s3.setDocument(target, 'retention', build('Retention', mode.value ? { Mode: mode.value, RetainUntilDate: end() } : {}));
       saved.retention = chosen.retention;
     }

@@ -1,6 +1,7 @@
 // AWS Signature Version 4, in headers and in presigned URLs.
 
 import { hex, hmac, sha256, utf8 } from './hash.js';
+import { headerBytes } from './header_text.js';
 
 /** Percent-encodes everything but unreserved characters, as signatures require. */
 export const encode = text =>
@@ -51,10 +52,10 @@ function sign({ method, path, query, headers, hash, service }, secret, region, t
   const names = sorted.map(([name]) => name).join(';');
   const canonical = [
     method, path.split('/').map(encode).join('/'), queryString(query),
-    ...sorted.map(([name, value]) => `${name}:${value.trim().replace(/ +/g, ' ')}`), '', names, hash,
+    ...sorted.map(([name, value]) => `${name}:${value.replace(/^[ \t]+|[ \t]+$/g, '').replace(/ +/g, ' ')}`), '', names, hash,
   ].join('\n');
   const scope = scopeOf(region, time, service);
-  const text = ['AWS4-HMAC-SHA256', time, scope, hex(sha256(utf8(canonical)))].join('\n');
+  const text = ['AWS4-HMAC-SHA256', time, scope, hex(sha256(headerBytes(canonical)))].join('\n');
   const key = scope.split('/').reduce((key, part) => hmac(key, utf8(part)), utf8('AWS4' + secret));
   return { scope, names, signature: hex(hmac(key, utf8(text))) };
 }
