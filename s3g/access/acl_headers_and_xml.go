@@ -106,7 +106,11 @@ func readACLDocument(r *request.Request) (*s3xml.AccessControlPolicy, error) {
 	}
 	doc := new(s3xml.AccessControlPolicy)
 	if err := s3xml.Unmarshal(raw, doc); err != nil {
-		return nil, s3err.MalformedACLError.Wrap(err)
+		malformed := s3err.MalformedACLError.Wrap(err)
+		if cause, ok := errors.AsType[*s3err.Error](err); ok {
+			malformed = malformed.With(cause.Message)
+		}
+		return nil, malformed
 	}
 	return doc, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/objectkey"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/cache"
@@ -90,8 +91,9 @@ func (s *Service) checkLogging(r *request.Request, on *request.Resource, source 
 	switch {
 	case len(config.Grants) > 0:
 		return s3err.NotImplemented.With("TargetGrants is not implemented. Use the policy of the target bucket.")
-	case len(config.TargetPrefix) > maxLogPrefix || !request.ValidText(config.TargetPrefix):
-		return s3err.InvalidArgument.With("The target prefix for logging is too long or has invalid characters.")
+	case len(config.TargetPrefix) > maxLogPrefix || !objectkey.Valid(config.TargetPrefix):
+		return s3err.InvalidArgument.With("The target prefix for logging is too long or has invalid characters.").
+			WithLimit("%d bytes", maxLogPrefix)
 	case !validKeyFormat(config.KeyFormat):
 		return s3err.MalformedXML
 	}

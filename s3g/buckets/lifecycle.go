@@ -83,8 +83,11 @@ const (
 
 // lifecycleRules checks a document as AWS does and returns its rules.
 func lifecycleRules(doc *s3xml.LifecycleConfiguration) (*expiration.Config, error) {
-	if len(doc.Rules) == 0 || len(doc.Rules) > maxRules {
+	switch {
+	case len(doc.Rules) == 0:
 		return nil, s3err.MalformedXML
+	case len(doc.Rules) > maxRules:
+		return nil, s3err.MalformedXML.WithLimit("%d lifecycle rules", maxRules)
 	}
 	c := &expiration.Config{}
 	ids := map[string]bool{}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
 // certificate is the TLS certificate of the server. Handshakes check its files for changes, at
@@ -40,7 +42,7 @@ const checkInterval = time.Second
 func newCertificate(certFile, keyFile string, log zerolog.Logger) (*certificate, error) {
 	c := &certificate{certFile: certFile, keyFile: keyFile, log: log, now: time.Now}
 	c.loaded = c.stamps() // before the files are read, so that a change in between is noticed later
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := authorities.LoadKeyPair(certFile, keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("s3g: certificate: %w", err)
 	}
@@ -102,7 +104,7 @@ func (c *certificate) get() *tls.Certificate {
 	if stamps == c.loaded {
 		return c.current
 	}
-	pair, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
+	pair, err := authorities.LoadKeyPair(c.certFile, c.keyFile)
 	if err != nil { // perhaps only one of the two has been replaced yet: the next check tries again
 		c.log.Error().Err(err).Str("file", c.certFile).
 			Msg("could not load the new TLS certificate, keeping the previous one")

@@ -26,7 +26,8 @@ func createProvider(c *call) (fields, error) {
 	address := c.Form.Get("Url")
 	if _, isHTTPOrHTTPS := webPath(address); !isHTTPOrHTTPS || len(address) > maxProviderURL {
 		return nil, fail(http.StatusBadRequest, "InvalidInput",
-			"The URL of an identity provider begins with https:// and has no query.")
+			"The URL of an identity provider begins with https:// and has no query. It can have %d bytes.",
+			maxProviderURL)
 	}
 	provider := &Provider{
 		Name: providerName(address), URL: address, Tags: c.tags(),

@@ -43,7 +43,8 @@ func checkTags(tags []Tag) error {
 		tooLong := len(t.Key) > 128 || len(t.Value) > 256 // AWS's limits
 		malformed := t.Key == "" || tooLong
 		if malformed || seen[strings.ToLower(t.Key)] {
-			return fail(http.StatusBadRequest, "InvalidInput", "Duplicate or invalid tag key %q.", t.Key)
+			return fail(http.StatusBadRequest, "InvalidInput",
+				"Duplicate or invalid tag key %q. A key can have 128 bytes, and a value 256.", t.Key)
 		}
 		seen[strings.ToLower(t.Key)] = true
 	}

@@ -167,8 +167,11 @@ func readParts(r *request.Request) ([]client.Part, error) {
 	if err := s3xml.Unmarshal(body, doc); err != nil {
 		return nil, err
 	}
-	if len(doc.Parts) == 0 || len(doc.Parts) > maxParts {
+	switch {
+	case len(doc.Parts) == 0:
 		return nil, s3err.MalformedXML
+	case len(doc.Parts) > maxParts:
+		return nil, s3err.MalformedXML.WithLimit("%d parts", maxParts)
 	}
 	parts := make([]client.Part, len(doc.Parts))
 	for i := range doc.Parts {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/objectkey"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
@@ -104,7 +105,7 @@ func (s *Service) renameSource(r *request.Request, on *request.Resource) (client
 	raw := r.Header.Get(renameSourceHeader)
 	src := r.CurrentRef()
 	key, err := url.PathUnescape(raw)
-	validKey := key != "" && request.ValidText(key)
+	validKey := key != "" && objectkey.Valid(key)
 	if err != nil || !validKey {
 		return src, s3err.Argument("x-amz-rename-source", request.Text(raw),
 			"The rename source must be the escaped key of an object in the bucket.")

@@ -203,7 +203,7 @@ func (c *claims) checkSDKAlgorithm(r *http.Request) error {
 }
 
 func tooLarge(size, limit int64) error {
-	return s3err.EntityTooLarge.
+	return s3err.EntityTooLarge.WithLimit("%s", s3err.Size(limit)).
 		WithField("ProposedSize", strconv.FormatInt(size, 10)).
 		WithField("MaxSizeAllowed", strconv.FormatInt(limit, 10))
 }

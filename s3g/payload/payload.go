@@ -268,7 +268,8 @@ func (b *Body) checkFinalSize() error {
 		return lengthMismatch(b.claims.size, b.size)
 	}
 	if b.size < b.minSize {
-		return s3err.EntityTooSmall.WithField("ProposedSize", strconv.FormatInt(b.size, 10)).
+		return s3err.EntityTooSmall.WithLimit("%s", s3err.Size(b.minSize)).
+			WithField("ProposedSize", strconv.FormatInt(b.size, 10)).
 			WithField("MinSizeAllowed", strconv.FormatInt(b.minSize, 10))
 	}
 	return io.EOF

@@ -62,7 +62,7 @@ func ReadBody(r *Request, o payload.Options) ([]byte, error) {
 func ReadDocument(r *Request, limit int64) ([]byte, error) {
 	doc, err := ReadBody(r, payload.Options{MaxSize: MaxXML})
 	if err == nil && int64(len(doc)) > limit {
-		return nil, s3err.MalformedXML
+		return nil, s3err.MalformedXML.WithLimit("%s for this document", s3err.Size(limit))
 	}
 	return doc, err
 }

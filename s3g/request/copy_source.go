@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/objectkey"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
@@ -40,7 +41,7 @@ func CopySource(h http.Header) (client.KeyRef, error) {
 		return client.KeyRef{}, badSource(raw)
 	}
 	name, key, _ := strings.Cut(strings.TrimPrefix(plain, "/"), "/")
-	validKey := key != "" && ValidText(key)
+	validKey := key != "" && objectkey.Valid(key)
 	if !PlausibleBucket(name) || !validKey {
 		return client.KeyRef{}, badSource(raw)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/objectkey"
 )
 
 // Conditions of reads have one of three results. Those of writes are valid or refused.
@@ -186,7 +187,7 @@ func FuzzSplitPath(f *testing.F) {
 			t.Fatalf("got the key %q without a bucket", k)
 		case len(k) > MaxKeyBytes:
 			t.Fatalf("len(k) = %v, want at most %v", len(k), MaxKeyBytes)
-		case !ValidText(k):
+		case !objectkey.Valid(k):
 			t.Fatalf("got the key %q, want valid text", k)
 		}
 		if b != "" { // the result, escaped again, gives the same result

@@ -106,8 +106,8 @@ func userMetadata(h http.Header) (map[string]string, error) {
 		out[short] = Text(value)
 	}
 	if size > maxMetadata {
-		return nil, s3err.MetadataTooLarge.WithField("Size", strconv.Itoa(size)).
-			WithField("MaxSizeAllowed", strconv.Itoa(maxMetadata))
+		return nil, s3err.MetadataTooLarge.WithLimit("%s", s3err.Size(maxMetadata)).
+			WithField("Size", strconv.Itoa(size)).WithField("MaxSizeAllowed", strconv.Itoa(maxMetadata))
 	}
 	return out, nil
 }

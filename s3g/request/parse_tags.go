@@ -53,14 +53,21 @@ func TagsFromHeader(h http.Header) (map[string]string, error) {
 
 // addTag checks a tag and adds it to tags.
 func addTag(tags map[string]string, key, value string) error {
+	const invalidKey = "The TagKey you have provided is invalid"
+	const invalidValue = "The TagValue you have provided is invalid"
 	bad := func(msg string) *s3err.Error {
 		return s3err.InvalidTag.With(msg).WithField("TagKey", strings.ToValidUTF8(key, "?"))
 	}
 	switch {
-	case key == "", !isValidTagText(key), utf8.RuneCountInString(key) > maxTagKey:
-		return bad("The TagKey you have provided is invalid")
-	case !isValidTagText(value), utf8.RuneCountInString(value) > maxTagValue:
-		return bad("The TagValue you have provided is invalid").WithField("TagValue", strings.ToValidUTF8(value, "?"))
+	case key == "", !isValidTagText(key):
+		return bad(invalidKey)
+	case utf8.RuneCountInString(key) > maxTagKey:
+		return bad(invalidKey).WithLimit("%d characters", maxTagKey)
+	case !isValidTagText(value):
+		return bad(invalidValue).WithField("TagValue", strings.ToValidUTF8(value, "?"))
+	case utf8.RuneCountInString(value) > maxTagValue:
+		return bad(invalidValue).WithLimit("%d characters", maxTagValue).
+			WithField("TagValue", strings.ToValidUTF8(value, "?"))
 	case strings.HasPrefix(strings.ToLower(key), "aws:"):
 		return bad("System tags cannot be added/updated by requester")
 	}

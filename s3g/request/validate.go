@@ -3,8 +3,8 @@ package request
 import (
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/objectkey"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
@@ -18,23 +18,10 @@ func CheckKey(key string) error {
 		return s3err.KeyTooLongError.WithField("Size", strconv.Itoa(len(key))).
 			WithField("MaxSizeAllowed", strconv.Itoa(MaxKeyBytes))
 	}
-	if !ValidText(key) {
-		return s3err.InvalidURI.With("A key must be valid UTF-8. It cannot contain U+FFFE, U+FFFF, or control " +
-			"characters below U+0020 other than tab, LF and CR, because the XML of a listing cannot contain them.")
+	if !objectkey.Valid(key) {
+		return s3err.InvalidURI.With(objectkey.Rule)
 	}
 	return nil
-}
-
-// ValidText reports whether s is valid UTF-8 that XML 1.0 allows: no control characters except
-// tab, LF and CR, and neither U+FFFE nor U+FFFF.
-func ValidText(s string) bool {
-	for i := range len(s) {
-		if c := s[i]; c < ' ' && !strings.ContainsRune("\t\n\r", rune(c)) {
-			return false
-		}
-	}
-	hasNoncharacter := strings.Contains(s, "\uFFFE") || strings.Contains(s, "\uFFFF")
-	return utf8.ValidString(s) && !hasNoncharacter
 }
 
 // PlausibleBucket reports whether a bucket with that name could exist. Names given with

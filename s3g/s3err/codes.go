@@ -52,7 +52,7 @@ var (
 	InvalidURI         = def("InvalidURI", 400, "Couldn't parse the specified URI.")
 	InvalidWriteOffset = def("InvalidWriteOffset", 400,
 		"The write offset value that you specified does not match the current object size.")
-	KeyTooLongError   = def("KeyTooLongError", 400, "Your key is too long")
+	KeyTooLongError   = def("KeyTooLongError", 400, "Your key is too long. The limit is 1024 bytes.")
 	MalformedACLError = def("MalformedACLError", 400,
 		"The XML you provided was not well-formed or did not validate against our published schema")
 	MalformedPOSTRequest = def("MalformedPOSTRequest", 400,
@@ -71,7 +71,7 @@ var (
 	MissingSecurityHeader        = def("MissingSecurityHeader", 400, "Your request was missing a required header")
 	NoObjectLock                 = def("InvalidRequest", 400, "Bucket is missing Object Lock Configuration")
 	RequestHeaderSectionTooLarge = def("RequestHeaderSectionTooLarge", 400,
-		"Your request header section exceeds the maximum allowed size.")
+		"Your request header section exceeds the maximum allowed size. The limit is 8 KiB in 400 lines.")
 	RequestTimeout = def("RequestTimeout", 400,
 		"Your socket connection to the server was not read from or written to within the timeout period.")
 	TooManyParts = def("TooManyParts",

@@ -3,7 +3,10 @@
 // With and similar methods return copies.
 package s3err
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Field is an extra element of an error document, such as BucketName or
 // ArgumentName. Fields are written in the order they were added.
@@ -48,6 +51,21 @@ func (e *Error) With(message string) *Error {
 // Withf is With with a format.
 func (e *Error) Withf(format string, args ...any) *Error {
 	return e.With(fmt.Sprintf(format, args...))
+}
+
+// WithLimit returns a copy whose message also names the limit that the request exceeds, such as "1000 parts".
+func (e *Error) WithLimit(format string, args ...any) *Error {
+	return e.Withf("%s. The limit is %s.", strings.TrimSuffix(e.Message, "."), fmt.Sprintf(format, args...))
+}
+
+// Size writes a limit in the largest unit that keeps it exact, such as "64 KiB".
+func Size(bytes int64) string {
+	units := []string{"bytes", "KiB", "MiB", "GiB", "TiB"}
+	for len(units) > 1 && bytes > 0 && bytes%1024 == 0 {
+		bytes /= 1024
+		units = units[1:]
+	}
+	return fmt.Sprint(bytes, " ", units[0])
 }
 
 // WithField returns a copy with one more extra element.

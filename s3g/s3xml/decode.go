@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -29,14 +30,19 @@ const (
 // be s3err.NotImplemented.
 func Unmarshal(body []byte, v any) error {
 	body = bytes.TrimPrefix(body, []byte("\uFEFF")) // .NET sends a byte order mark
+	tokens := xml.NewDecoder(bytes.NewReader(body))
+	tokens.CharsetReader = refuseEncoding
 	d := xml.NewTokenDecoder(&guard{
-		d: xml.NewDecoder(bytes.NewReader(body)), body: body, rootSchema: documentSchema(reflect.TypeOf(v)),
+		d: tokens, body: body, rootSchema: documentSchema(reflect.TypeOf(v)),
 		// The budget limits the memory of the decoded structs, in proportion to the size of the document.
 		budget: structsPerByte*len(body) + spareStructs,
 	})
 	if err := d.Decode(v); err != nil {
 		if refused, ok := errors.AsType[*s3err.Error](err); ok {
 			return refused
+		}
+		if !utf8.Valid(body) || bytes.Contains(body, []byte{0}) { // UTF-16 has zeros
+			return s3err.MalformedXML.Wrap(err).Withf("%s: the text is not UTF-8.", s3err.MalformedXML.Message)
 		}
 		return s3err.MalformedXML.Wrap(err)
 	}
@@ -50,6 +56,12 @@ func Unmarshal(body []byte, v any) error {
 	return nil
 }
 
+// refuseEncoding is called for a declaration that names another encoding than UTF-8.
+func refuseEncoding(name string, _ io.Reader) (io.Reader, error) {
+	return nil, s3err.MalformedXML.Withf("%s: it declares the encoding %.64q. Send and declare UTF-8.",
+		s3err.MalformedXML.Message, name)
+}
+
 // maxList is the length of a List.
 const maxList = 1000
 
@@ -59,7 +71,7 @@ type List[T any] []T
 // UnmarshalXML appends one element to the list, unless the list is full. The decoder calls it once for each element.
 func (l *List[T]) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 	if len(*l) == maxList {
-		return errors.New("a list is too long")
+		return s3err.MalformedXML.WithLimit("%d %s elements", maxList, start.Name.Local)
 	}
 	var element T
 	if err := d.DecodeElement(&element, &start); err != nil {
@@ -130,7 +142,7 @@ func (g *guard) Token() (xml.Token, error) {
 				current := &g.path[len(g.path)-1]
 				current.textBytes += len(t)
 				if current.textBytes > maxText {
-					return nil, errors.New("a text is too long")
+					return nil, s3err.MalformedXML.WithLimit("%s of text in an element", s3err.Size(maxText))
 				}
 				return t, nil
 			}
@@ -160,7 +172,7 @@ func (g *guard) acceptsText() bool {
 // next returns the next token of the body. It counts the attributes first, because the decoder has no limit for them.
 func (g *guard) next() (xml.Token, error) {
 	if countAttributes(g.body[g.d.InputOffset():]) > maxAttributes {
-		return nil, errors.New("too many attributes")
+		return nil, s3err.MalformedXML.WithLimit("%d attributes of an element", maxAttributes)
 	}
 	return g.d.Token()
 }
@@ -198,7 +210,7 @@ func (g *guard) start(tag xml.StartElement) (_ xml.Token, err error) {
 	elementSchema := g.rootSchema
 	switch depth := len(g.path); {
 	case depth == maxDepth:
-		err = errors.New("nested too deep")
+		err = s3err.MalformedXML.WithLimit("%d levels of elements", maxDepth)
 	case depth > 0: // the parent decides whether it can have this child
 		elementSchema, err = g.path[depth-1].beginChild(tag.Name.Local)
 	case g.sawRoot:
@@ -210,7 +222,7 @@ func (g *guard) start(tag xml.StartElement) (_ xml.Token, err error) {
 	// An empty element takes a few bytes in the document, but a whole struct in memory.
 	g.budget -= elementSchema.decodedBytes
 	if g.budget < 0 {
-		return nil, errors.New("too many empty elements")
+		return nil, s3err.MalformedXML.Withf("%s: too many elements are empty.", s3err.MalformedXML.Message)
 	}
 	g.sawRoot = true
 	g.path = append(g.path, element{schema: elementSchema})

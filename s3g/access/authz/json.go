@@ -70,7 +70,7 @@ func readNode(d *json.Decoder, depth int) (node, error) {
 	switch t := t.(type) {
 	case json.Delim:
 		if depth == maxDepth {
-			return node{}, errors.New("nested too deep")
+			return node{}, fmt.Errorf("nested too deep: the limit is %d levels", maxDepth)
 		}
 		return readFields(d, byte(t), depth+1)
 	case string:

@@ -59,9 +59,11 @@ func (rs Rules) Marshal() []byte { return s3xml.Marshal(&s3xml.CORSConfiguration
 
 // check returns AWS's error for an invalid CORS rule.
 func check(r *s3xml.CORSRule) error {
-	incomplete := len(r.AllowedMethods) == 0 || len(r.AllowedOrigins) == 0
-	if incomplete || len([]rune(r.ID)) > maxID {
+	if len(r.AllowedMethods) == 0 || len(r.AllowedOrigins) == 0 {
 		return s3err.MalformedXML
+	}
+	if len([]rune(r.ID)) > maxID {
+		return s3err.MalformedXML.WithLimit("%d characters in the ID of a rule", maxID)
 	}
 	if r.MaxAgeSeconds != nil && *r.MaxAgeSeconds < 0 {
 		return s3err.MalformedXML

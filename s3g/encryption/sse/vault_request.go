@@ -8,19 +8,20 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // maxResponse limits the size of a response.
 const maxResponse = 64 << 10
 
 func (v *Vault) readToken() (string, error) {
-	token, err := os.ReadFile(v.cfg.TokenFile)
+	token, err := usertext.ReadSecretFile(v.cfg.TokenFile)
 	if err != nil {
 		return "", fmt.Errorf("sse: the token of Vault: %w", err)
 	}
-	return strings.TrimSpace(string(token)), nil
+	return token, nil
 }
 
 // send makes a request to a path of Vault's API, and decodes the response into answer. body may be nil.

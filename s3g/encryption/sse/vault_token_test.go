@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/editors"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -70,6 +72,20 @@ func TestEndOfTheCertificateIsAnnounced(t *testing.T) {
 	for days, want := range map[int]int{15: 0, 13: 1} {
 		if got := v.Expiring(server.Certificate().NotAfter.AddDate(0, 0, -days)); len(got) != want {
 			t.Errorf("%d days before the end: %q", days, got)
+		}
+	}
+}
+
+func TestTokenFileAsEditorsSaveIt(t *testing.T) {
+	v := &Vault{cfg: VaultConfig{TokenFile: filepath.Join(t.TempDir(), "token")}}
+	random := testenv.Rand(t)
+	for range 30 {
+		content := editors.Save(random, "hvs.token ")
+		if err := os.WriteFile(v.cfg.TokenFile, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := v.readToken(); err != nil || got != "hvs.token" {
+			t.Fatalf("%q: got %q and the error %v, want hvs.token", content, got, err)
 		}
 	}
 }

@@ -10,11 +10,14 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
@@ -363,11 +366,18 @@ func (b *bucketImport) eachKey(ctx context.Context, f func(key string)) error {
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	lines := bufio.NewScanner(file)
-	for lines.Scan() && ctx.Err() == nil {
-		if key := lines.Text(); key != "" {
+	lines := bufio.NewScanner(usertext.NewReader(file)) // the list can have any length, so it is never loaded
+	for number := 1; lines.Scan() && ctx.Err() == nil; number++ {
+		switch key := lines.Text(); {
+		case !utf8.ValidString(key) || strings.Contains(key, "\x00"):
+			return fmt.Errorf("%s, line %d is not UTF-8: save the file with that encoding", b.Keys, number)
+		case key != "":
 			f(key)
 		}
+	}
+	if errors.Is(lines.Err(), bufio.ErrTooLong) {
+		return fmt.Errorf("%s has a line above the limit of %d KiB: put one key on each line",
+			b.Keys, bufio.MaxScanTokenSize>>10)
 	}
 	return lines.Err()
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/objectkey"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
-	s3request "github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
@@ -48,7 +48,7 @@ func (b *bucketImport) reconcileObject(ctx context.Context, key string, atSource
 }
 
 func (o *objectImport) reportIfInvalidKey() (isInvalid bool) {
-	if s3request.ValidText(o.key) {
+	if objectkey.Valid(o.key) {
 		return false
 	}
 	const reason = "its key has a control character, or another one that XML does not allow. Rename it at the source"

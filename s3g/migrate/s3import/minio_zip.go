@@ -10,6 +10,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
@@ -31,7 +32,7 @@ func indexExport(files map[string][]byte) exported {
 
 // hasAWSPolicy reports whether the export marks the policy of a bucket as one in AWS's language.
 func (e exported) hasAWSPolicy(bucket string) bool {
-	return e[settingOfBucket{bucket, SettingOf(awsPolicyFile)}] != nil
+	return e[settingOfBucket{bucket, SettingOf(api.AWSPolicyFile)}] != nil
 }
 
 // SettingOf returns the bucket setting that a file in a MinIO export holds, such as "lifecycle" for
@@ -57,60 +58,57 @@ func (e exported) setting(_ context.Context, bucket, name string) ([]byte, error
 	return normalizeSetting(name, doc)
 }
 
+// MaxFile is the size of the largest export or file of accepted differences, in bytes.
+const MaxFile = api.MaxUnzipped
+
 // RunFromExport imports a zip file that MinIO has exported: either users, groups, policies and access keys, or the
 // settings of buckets, which it creates if necessary. It does not use Options.From.
 func RunFromExport(ctx context.Context, zipped []byte, o Options, p *Progress) error {
-	files, err := api.Unzip(zipped)
-	if err != nil {
-		return err
+	export, err := api.ReadExport(zipped)
+	if err == nil && export.HasUsers {
+		var users *api.IAM
+		if users, err = export.IAM(); err == nil && users.IsEmpty() {
+			err = api.ErrNoUsers
+		}
 	}
-	return RunFromUnzipped(ctx, zipped, files, o, p)
+	if err != nil {
+		return ozerr.New(ozerr.InvalidArgument, "the file cannot be imported: %v", err)
+	}
+	return RunFromUnzipped(ctx, zipped, export, o, p)
 }
 
 // RunFromUnzipped imports a zip file that MinIO has exported, and then reports the differences that remain.
 //
-// An export holds either users or bucket settings. Users are imported by forwarding the archive, zipped, to the
-// destination. Settings are read from files, which is the same archive unpacked, by file name.
-func RunFromUnzipped(ctx context.Context, zipped []byte, files map[string][]byte, options Options,
-	progress *Progress) error {
+// Users are imported by forwarding the archive, zipped, to the destination. Settings are read from export, which is the
+// same archive unpacked.
+func RunFromUnzipped(ctx context.Context, zipped []byte, export api.Export, options Options, progress *Progress) error {
 	im, err := newImporter(options, progress)
 	if err != nil {
 		return err
 	}
 	defer im.to.Close()
-	im.settings = indexExport(files)
+	im.settings = indexExport(export.Files)
 	// The export stands in for a MinIO server. This flag makes the import copy quotas and apply MinIO's access rules.
 	im.sourceHasAdminAPI = true
 	if err := im.checkReachable(ctx); err != nil {
 		return err
 	}
 
-	// An export of users has the folder "iam-assets". An export of settings has a folder for each bucket.
-	folders := map[string]bool{}
-	for name := range files {
-		folder, _, _ := strings.Cut(name, "/")
-		folders[folder] = true
-	}
-	if folders["iam-assets"] {
+	if export.HasUsers {
 		return im.runPasses(func() error {
 			err := im.sendUsers(ctx, zipped)
 			// A failure goes into the report, and is returned only if it is fatal for the whole import.
 			return im.reportOrStop(ctx, Difference{Subject: "users"}, err)
 		})
 	}
+	folders := map[string]bool{}
+	for name := range export.Files {
+		folder, _, _ := strings.Cut(name, "/")
+		folders[folder] = true
+	}
 	buckets := slices.Sorted(maps.Keys(folders))
 	return im.runPasses(func() error { return im.reconcileBuckets(ctx, buckets) })
 }
-
-// exportedFiles are the files of a bucket in an export.
-var exportedFiles = []string{
-	"policy.json", "notification.xml", "lifecycle.xml", "bucket-encryption.xml", "tagging.xml", "quota.json",
-	"object-lock.xml",
-	"versioning.xml", "cors.xml",
-}
-
-// awsPolicyFile is beside a bucket policy that is in AWS's language. MinIO ignores it.
-const awsPolicyFile = "policy-language.txt"
 
 // Export writes a zip file with the settings of buckets, in the form of MinIO. One setting is in memory at a time.
 func Export(ctx context.Context, from Endpoint, buckets []string, to io.Writer) error {
@@ -121,7 +119,7 @@ func Export(ctx context.Context, from Endpoint, buckets []string, to io.Writer) 
 	defer s.Close()
 	w := zip.NewWriter(to)
 	for _, bucket := range buckets {
-		for _, file := range exportedFiles {
+		for _, file := range api.BucketFiles {
 			doc, err := s.setting(ctx, bucket, SettingOf(file))
 			if err != nil {
 				return err
@@ -148,7 +146,7 @@ func exportSetting(w *zip.Writer, bucket, file string, doc []byte) error {
 	// follows AWS's rules gets a marker file beside it.
 	policy, followsMinIORules := authz.ForMinIO(string(doc))
 	if !followsMinIORules {
-		marker := api.Document{Name: folder + awsPolicyFile, Content: []byte("AWS\n")}
+		marker := api.Document{Name: folder + api.AWSPolicyFile, Content: []byte("AWS\n")}
 		if err := marker.AddTo(w); err != nil {
 			return err
 		}

@@ -38,14 +38,14 @@ func importBuckets(c *call) (any, error) {
 	}
 	defer release()
 
-	files, err := api.Unzip(c.Body)
+	export, err := api.ReadExport(c.Body)
 	if err != nil {
-		return nil, s3err.InvalidRequest.Wrap(err).Withf("The body is not an export of MinIO: %v.", err)
+		return nil, unusableExport(err)
 	}
-	result := newBucketResult(files)
-	if result.Buckets["iam-assets"] != nil { // not a bucket, but the folder in an export of users
+	if export.HasUsers {
 		return nil, s3err.InvalidRequest.With("This file has users. Import it with \"mc admin cluster iam import\".")
 	}
+	result := newBucketResult(export.Files)
 
 	// As on MinIO, an import only adds. So accept every difference of the kind Extra: a setting that this store has and
 	// the file lacks.
@@ -56,11 +56,15 @@ func importBuckets(c *call) (any, error) {
 		Accept:    []string{anyExtraSetting},
 		Report:    func(d s3import.Difference) { noteDifference(result.Buckets[d.Bucket], d) },
 	}
-	err = s3import.RunFromUnzipped(c.ctx, c.Body, files, options, new(s3import.Progress))
+	err = s3import.RunFromUnzipped(c.ctx, c.Body, export, options, new(s3import.Progress))
 	if err != nil && ozerr.CodeOf(err) != s3import.Incomplete { // remaining differences are reported in the result
 		return nil, err
 	}
 	return result, nil
+}
+
+func unusableExport(cause error) error {
+	return s3err.InvalidRequest.Wrap(cause).Withf("The file cannot be imported: %v.", cause)
 }
 
 // newBucketResult returns the response to an import in which nothing has failed yet. It lists each bucket of the

@@ -90,7 +90,12 @@ func (c *call) runIAMImport(mode iamImportMode) (any, error) {
 
 	exported, err := api.ReadIAM(c.Body)
 	if err != nil {
-		return nil, s3err.InvalidRequest.Wrap(err).Withf("The body is not an export of MinIO: %v.", err)
+		return nil, unusableExport(err)
+	}
+	// Only "ozone s3 import" asks for these. It compares two stores, and the source may well have no users.
+	comparesStores := mode == iamImportDryRun || c.Query.Has("overwrite")
+	if exported.IsEmpty() && !comparesStores {
+		return nil, unusableExport(api.ErrNoUsers)
 	}
 	im := &importer{
 		call:               c,

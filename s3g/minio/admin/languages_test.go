@@ -62,7 +62,7 @@ func TestExportOfAWSLanguage(t *testing.T) {
 	if err := from.dir.SetSecret(t.Context(), "app", password); err != nil {
 		t.Fatal(err)
 	}
-	from.load([]byte(exportOf(t, nil)), "") // the gateway reads the changes
+	from.load([]byte(exportOf(t, nil)), "overwrite=false") // the gateway reads the changes
 	export := from.admin("GET", "export-iam", "")
 	files, err := api.Unzip(export)
 	policies := string(files["iam-assets/policies.json"])

@@ -176,7 +176,7 @@ func TestEachRequestNeedsItsRights(t *testing.T) {
 		{"DELETE delete-service-account?accessKey=ann-key", "RemoveServiceAccount", "DeleteAccessKey user/ann"},
 
 		{"GET export-iam", "ExportIAM", exporting},
-		{"PUT import-iam-v2 " + string(noUsers), "ImportIAM", importing},
+		{"PUT import-iam-v2?overwrite=false " + string(noUsers), "ImportIAM", importing},
 		{"PUT set-bucket-quota?bucket=bucket {}", "SetBucketQuota", "admin:SetBucketQuota bucket"},
 		{"GET get-bucket-quota?bucket=bucket", "GetBucketQuota", "admin:GetBucketQuota bucket"},
 	} {

@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"time"
 )
 
@@ -29,6 +30,15 @@ func NewIAM() *IAM {
 		STSPolicies: map[string]Attached{},
 	}
 }
+
+// IsEmpty reports whether there is nothing to import.
+func (i *IAM) IsEmpty() bool {
+	entities := len(i.Policies) + len(i.Users) + len(i.Groups) + len(i.Keys)
+	return entities+len(i.UserPolicies)+len(i.GroupPolicies)+len(i.STSPolicies) == 0
+}
+
+// ErrNoUsers refuses a file whose IAM is empty.
+var ErrNoUsers = errors.New("the archive has no users, groups, policies or access keys")
 
 // The status of users and groups, and that of access keys.
 const (
@@ -99,18 +109,26 @@ type file struct {
 
 // ReadIAM parses a zip file that MinIO has exported. Files can be missing. None of the maps is nil.
 func ReadIAM(zipped []byte) (*IAM, error) {
-	content, err := Unzip(zipped)
+	export, err := ReadExport(zipped)
 	if err != nil {
 		return nil, err
 	}
+	return export.IAM()
+}
+
+// IAM parses an export of users.
+func (e Export) IAM() (*IAM, error) {
+	if !e.HasUsers {
+		return nil, errors.New(`it has settings of buckets, so import it with "mc admin cluster bucket import"`)
+	}
 	all := NewIAM()
 	files := all.files()
-	if content[ownFile] != nil { // an export of Mini Ozone, which has everything in this file
+	if e.Files[ownFile] != nil { // an export of Mini Ozone, which has everything in this file
 		files = []file{{ownFile, all}}
 	}
 	for _, f := range files {
 		// Decoding null would set a map to nil.
-		if text, ok := content[f.name]; ok && string(bytes.TrimSpace(text)) != "null" {
+		if text, ok := e.Files[f.name]; ok && string(bytes.TrimSpace(text)) != "null" {
 			if err := json.Unmarshal(text, f.content); err != nil {
 				return nil, invalidFile(f.name, err)
 			}

@@ -63,7 +63,7 @@ func textMemory(file *zip.File, limit int64, buffer []byte) (memory int64, damag
 	var estimate estimatingWriter   // adds up the cost of each byte that is written to it
 	if _, err := io.CopyBuffer(&estimate, io.LimitReader(text, maxLength), buffer); err != nil {
 		// The import will fail at this file, but only after allocating a buffer of the size that the file declares.
-		return estimate.bytes + int64(min(file.UncompressedSize64, maxUnzipped)), true
+		return estimate.bytes + int64(min(file.UncompressedSize64, MaxUnzipped)), true
 	}
 	return estimate.bytes, false
 }

@@ -3,12 +3,11 @@ package api
 import (
 	"archive/zip"
 	"bytes"
-	"errors"
 	"fmt"
 )
 
-// maxUnzipped is the largest total size of the files in an export, in bytes.
-const maxUnzipped = 64 << 20
+// MaxUnzipped is the largest total size of the files in an export, in bytes.
+const MaxUnzipped = 64 << 20
 
 // Document is a file in an export.
 type Document struct {
@@ -17,18 +16,21 @@ type Document struct {
 }
 
 func invalidFile(name string, err error) error {
-	return fmt.Errorf("the file %s is not valid: %w", name, err)
+	return fmt.Errorf("the file %.200s is not valid: %w", name, err)
 }
 
-// Unzip returns the files in a zip file by name.
+// Unzip returns the files in a zip file by name. An import reads it with ReadExport.
 func Unzip(zipped []byte) (map[string][]byte, error) {
 	r, err := zip.NewReader(bytes.NewReader(zipped), int64(len(zipped)))
 	if err != nil {
 		return nil, err
 	}
 	files := map[string][]byte{}
-	left := int64(maxUnzipped)
+	left := int64(MaxUnzipped)
 	for _, f := range r.File {
+		if files[f.Name] != nil {
+			return nil, fmt.Errorf("the archive has %.200q twice", f.Name)
+		}
 		content, err := unzip(f, left)
 		if err != nil {
 			return nil, invalidFile(f.Name, err)
@@ -46,7 +48,7 @@ func unzip(f *zip.File, limit int64) ([]byte, error) {
 	}
 	defer func() { _ = r.Close() }()
 	if f.UncompressedSize64 > uint64(limit) {
-		return nil, errors.New("the export is too large")
+		return nil, fmt.Errorf("the unpacked export is larger than the limit of %d MiB", MaxUnzipped>>20)
 	}
 	// Package zip refuses a file that is longer than it declares, so the buffer never grows.
 	content := bytes.NewBuffer(make([]byte, 0, f.UncompressedSize64+bytes.MinRead))
