@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/objectkey"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -68,6 +69,14 @@ func (k *Content) Discard() {
 	}
 }
 
+// checkNewKey refuses a key that S3 could neither read nor delete. Existing objects with such keys stay accessible.
+func checkNewKey(key string) error {
+	if !objectkey.Valid(key) {
+		return ozerr.New(ozerr.InvalidKeyName, "%.200q: %s", key, objectkey.Rule)
+	}
+	return nil
+}
+
 // PutObject stores body under ref, and returns the new object without its blocks. It does not read body after
 // returning.
 //
@@ -78,6 +87,9 @@ func (k *Content) Discard() {
 // Errors from body and from om's CommitKey, such as ozerr.InvalidWriteOffset, are passed on. If too few datanodes
 // could be written to, the error is ozerr.Unavailable.
 func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o PutOptions) (Object, error) {
+	if err := checkNewKey(ref.Key); err != nil {
+		return Object{}, err
+	}
 	content, err := c.store(ctx, ref.BucketRef, body, o)
 	if err != nil {
 		return Object{}, err
@@ -320,6 +332,9 @@ func (o *Object) toleratedFailures() int {
 // CopyObject creates the object dst with the content of src. Both share the stored bytes, so the copy has the
 // redundancy of src: see Object.WeakerThan.
 func (c *Client) CopyObject(ctx context.Context, src, dst KeyRef, o CopyOptions) (Object, error) {
+	if err := checkNewKey(dst.Key); err != nil {
+		return Object{}, err
+	}
 	op := &ompb.CopyKey{
 		Source:              bucketRefTo(src.BucketRef),
 		SourceKey:           src.Key,
@@ -360,6 +375,9 @@ type RenameOptions struct {
 
 // RenameObject gives an object another key in the same bucket.
 func (c *Client) RenameObject(ctx context.Context, ref KeyRef, to string, o RenameOptions) error {
+	if err := checkNewKey(to); err != nil {
+		return err
+	}
 	op := &ompb.RenameKey{
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, To: to, Replace: o.Replace, Condition: conditionTo(o.Condition),
 		SourceCondition: conditionTo(o.SourceCondition), ExpectedOwner: o.ExpectedOwner, Token: o.Token,

@@ -155,6 +155,7 @@ const (
 	errPattern     = problem("No such file or directory; only *, ? and [] in the last part of a path are patterns")
 	errNoFileName  = problem("Skipped objects whose keys begin or end with a slash; use an S3 client for them")
 	errRespelled   = problem("No key is spelled like this; write the path without //, . and .. to delete its files")
+	errSpecialFile = problem("Skipped a pipe or a device; name it on its own to store what it delivers")
 	errOtherBucket = problem("Keys cannot move to another bucket; use -cp and -rm")
 )
 

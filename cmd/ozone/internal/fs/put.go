@@ -157,6 +157,10 @@ func (f *files) storeAll(ctx context.Context, source string, p location) error {
 			const withParents = true
 			return f.makeFolder(ctx, at, withParents)
 		}
+		if e.Type()&(iofs.ModeNamedPipe|iofs.ModeDevice) != 0 {
+			f.reportFailure(pathError(name, errSpecialFile)) // reading it might never end
+			return nil
+		}
 		return f.storeFile(ctx, name, at)
 	})
 }
