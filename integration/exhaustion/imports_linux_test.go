@@ -46,9 +46,10 @@ func emptyEntries(file string) func(n int) []api.Document {
 
 // emptyFiles are of buckets with invalid names. A bucket has ten, so that an import ends within the time of a flood.
 func emptyFiles(n int) []api.Document {
+	files := append([]string{"replication.xml"}, api.BucketFiles...)
 	all := make([]api.Document, n)
 	for i := range all {
-		all[i].Name = fmt.Sprint("_", i/10, "/", i%10)
+		all[i].Name = fmt.Sprint("_", i/len(files), "/", files[i%len(files)])
 	}
 	return all
 }

@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
+	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/miniodisk"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 )
@@ -55,10 +58,28 @@ mode they can be missing.`
 
 // exportedFile returns the content of a zip file, nil if from is the URL of a store.
 func exportedFile(from string) ([]byte, error) {
-	if strings.Contains(from, "://") || !strings.HasSuffix(from, ".zip") {
+	if strings.Contains(from, "://") || !strings.EqualFold(filepath.Ext(from), ".zip") {
 		return nil, nil
 	}
-	return os.ReadFile(from)
+	return usertext.ReadBytes(from, s3import.MaxFile)
+}
+
+// readAccepted returns the lines of the file of --accept. A line with spaces around it counts with and without them:
+// cmd.exe's echo adds one, a key may end with one, and --delete removes what is not accepted.
+func readAccepted(path string) ([]string, error) {
+	content, err := usertext.ReadFile(path, s3import.MaxFile)
+	if err != nil {
+		return nil, err
+	}
+	text := string(content)
+	if !utf8.ValidString(text) || strings.Contains(text, "\x00") {
+		return nil, fmt.Errorf("%s is not UTF-8: save it with that encoding", path)
+	}
+	var lines []string
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+		lines = append(lines, line, usertext.Trim(line))
+	}
+	return slices.Compact(lines), nil
 }
 
 // isPath tells a folder from an address, even from one without its scheme.
@@ -105,11 +126,10 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 				o.Buckets = append(o.Buckets, cli.BucketName(bucket))
 			}
 			if acceptFile != "" {
-				lines, err := os.ReadFile(acceptFile)
-				if err != nil {
+				var err error
+				if o.Accept, err = readAccepted(acceptFile); err != nil {
 					return err
 				}
-				o.Accept = strings.FieldsFunc(string(lines), func(r rune) bool { return r == '\n' || r == '\r' })
 			}
 			// --from names either a zip file, whose content is then in zipped, or a store.
 			zipped, err := exportedFile(o.From.URL)
@@ -162,19 +182,18 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 
 // completeSourceKeys makes sure that o has both keys for the other store. It reads a missing secret key from standard
 // input.
-func completeSourceKeys(s *cli.Session, o *s3import.Options) (err error) {
+func completeSourceKeys(s *cli.Session, o *s3import.Options) error {
 	if o.From.AccessKey == "" {
 		return cli.Usagef("missing option --access-key")
 	}
 	if o.From.SecretKey != "" {
 		return nil
 	}
-	if o.From.SecretKey, err = readLine(s.In); err != nil {
-		return err
+	secrets, err := usertext.ReadSecrets(s.In, s.Err, "secret key")
+	if err != nil {
+		return cli.Usagef("%v; pass it there, or with --secret-key", err)
 	}
-	if o.From.SecretKey == "" {
-		return cli.Usagef("missing secret key: pass it on standard input, or with --secret-key")
-	}
+	o.From.SecretKey = secrets[0]
 	return nil
 }
 
