@@ -11,10 +11,34 @@ import (
 func TestCertificateOfABroker(t *testing.T) {
 	b := startMQTT(t)
 	_, trusted, _ := strings.Cut(b.path, "?")
-	for options, want := range map[string]bool{"": false, "verify=true": false, "verify=false": true, trusted: true} {
+	for options, want := range map[string]bool{"": false, "verify=true": false, "verify=false": true, trusted: true,
+		"verify=On": false, "verify=no": true} {
 		err := sendKeys(t, target(t, "mqtts://ozone:secret@"+b.address+"/buckets/events?"+options), "a")
 		if got := err == nil; got != want {
 			t.Errorf("with %q: got the error %v, want a delivery: %t", options, err, want)
+		}
+	}
+}
+
+func TestBooleanOptions(t *testing.T) {
+	for text, want := range map[string]bool{"true": true, "YES": true, "1": true, "False": false, "no": false, "off": false} {
+		options := strings.ReplaceAll("verify=#&durable=#&mandatory=#&auto_deleted=#", "#", text)
+		got := target(t, "amqps://host?exchange=e&"+options).publisher.(*amqpTarget)
+		nats := target(t, "tls://host/subject?verify="+text).publisher.(*natsTarget)
+		all := [...]bool{!got.tls.InsecureSkipVerify, got.durable, got.mandatory, got.autoDelete, !nats.tls.InsecureSkipVerify}
+		if all != [...]bool{want, want, want, want, want} {
+			t.Errorf("%s: got %v, want %t for all", text, all, want)
+		}
+	}
+	for address, want := range map[string]string{
+		"amqps://host?exchange=e&verify=never":      `verify is "never"`,
+		"amqp://host?exchange=e&durable=nein":       `durable is "nein"`,
+		"amqp://host?exchange=e&mandatory=flase":    `mandatory is "flase"`,
+		"amqp://host?exchange=e&auto_deleted=maybe": `auto_deleted is "maybe"`,
+		"nats://host/subject?verify=false":          `no option "verify"`,
+	} {
+		if _, err := open(address, nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got the error %v, want %q", address, err, want)
 		}
 	}
 }

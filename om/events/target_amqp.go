@@ -19,6 +19,7 @@ type amqpTarget struct {
 	*broker
 	exchange, routingKey string
 	mandatory            bool // messages that no queue gets are not delivered
+	durable, autoDelete  bool // of an exchange that the target creates
 
 	socket   net.Conn // nil: not connected
 	conn     *amqp.Connection
@@ -39,7 +40,15 @@ func newAMQP(address string, trusted *x509.CertPool) (publisher, error) {
 		broker:     b,
 		exchange:   b.options.Get("exchange"),
 		routingKey: b.options.Get("routing_key"),
-		mandatory:  b.options.Get("mandatory") != "false",
+	}
+	if t.mandatory, err = boolOption(b.options, "mandatory", true); err != nil {
+		return nil, err
+	}
+	if t.durable, err = boolOption(b.options, "durable", true); err != nil {
+		return nil, err
+	}
+	if t.autoDelete, err = boolOption(b.options, "auto_deleted", false); err != nil {
+		return nil, err
 	}
 	if t.exchange == "" && t.routingKey == "" {
 		return nil, errors.New("AMQP needs the option exchange, or routing_key with the name of a queue")
@@ -90,10 +99,8 @@ func (t *amqpTarget) open() (err error) {
 		return err
 	}
 	if exchangeType := t.options.Get("exchange_type"); exchangeType != "" {
-		durable := t.options.Get("durable") != "false"
-		autoDelete := t.options.Get("auto_deleted") == "true"
 		const internal, noWait = false, false
-		if err := t.channel.ExchangeDeclare(t.exchange, exchangeType, durable, autoDelete, internal, noWait,
+		if err := t.channel.ExchangeDeclare(t.exchange, exchangeType, t.durable, t.autoDelete, internal, noWait,
 			nil); err != nil {
 			return err
 		}

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // broker is the address of a message broker, with the credentials.
@@ -46,20 +46,42 @@ func parseBroker(address string, trusted *x509.CertPool, options ...string) (*br
 	if u.Port() == "" {
 		b.host = net.JoinHostPort(u.Hostname(), brokerPorts[u.Scheme])
 	}
-	if b.options, err = url.ParseQuery(u.RawQuery); err != nil {
-		return nil, errors.New("the options in the URL are invalid")
-	}
 	encrypted := strings.HasSuffix(u.Scheme, "s") // kafkas, amqps or mqtts
-	for name := range b.options {
-		isTLSOption := encrypted && slices.Contains(tlsOptions, name)
-		if !isTLSOption && !slices.Contains(options, name) {
-			return nil, fmt.Errorf("%s has no option %q", u.Scheme, name)
-		}
+	if b.options, err = parseOptions(u, encrypted, options); err != nil {
+		return nil, err
 	}
 	if encrypted {
 		b.tls, err = tlsConfig(b.options, trusted)
 	}
 	return b, err
+}
+
+// parseOptions returns the query of u. It may have the given options, and the tlsOptions if u is encrypted.
+func parseOptions(u *url.URL, encrypted bool, allowed []string) (url.Values, error) {
+	options, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return nil, errors.New("the options in the URL are invalid")
+	}
+	for name := range options {
+		isTLSOption := encrypted && slices.Contains(tlsOptions, name)
+		if !isTLSOption && !slices.Contains(allowed, name) {
+			return nil, fmt.Errorf("%s has no option %q", u.Scheme, name)
+		}
+	}
+	return options, nil
+}
+
+// boolOption returns the value of an option, or fallback if it has none.
+func boolOption(options url.Values, name string, fallback bool) (bool, error) {
+	text := options.Get(name)
+	if text == "" {
+		return fallback, nil
+	}
+	value, err := usertext.ParseBool(text)
+	if err != nil {
+		return false, fmt.Errorf("the option %s is %q: %w", name, text, err)
+	}
+	return value, nil
 }
 
 // isBrokerURL reports whether u, which is the parsed address, has a host, a known scheme and no fragment.
@@ -72,20 +94,20 @@ func isBrokerURL(u *url.URL, address string) bool {
 
 // tlsConfig returns the configuration that the tlsOptions in a URL describe.
 func tlsConfig(options url.Values, trusted *x509.CertPool) (*tls.Config, error) {
+	verify, err := boolOption(options, "verify", true)
+	if err != nil {
+		return nil, err
+	}
 	c := authorities.TLS(trusted)
-	c.InsecureSkipVerify = options.Get("verify") == "false"
+	c.InsecureSkipVerify = !verify
 	if path := options.Get("cacertfile"); path != "" {
-		pem, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
-		}
 		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s has no certificate", path)
+		if err := authorities.AddFile(c.RootCAs, path); err != nil {
+			return nil, err
 		}
 	}
 	if path := options.Get("certfile"); path != "" {
-		pair, err := tls.LoadX509KeyPair(path, options.Get("keyfile"))
+		pair, err := authorities.LoadKeyPair(path, options.Get("keyfile"))
 		if err != nil {
 			return nil, err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
@@ -60,22 +61,30 @@ func (r *Racks) refresh() error {
 	if err != nil || info.ModTime().Equal(r.modTime) {
 		return err
 	}
-	text, err := os.ReadFile(r.path)
+	text, err := usertext.ReadFile(r.path, usertext.MaxFile)
 	if err != nil {
 		return err
 	}
 	r.modTime = info.ModTime() // even if the text is malformed, because only a change can mend that
-	rackByHost := map[string]string{}
-	for i, line := range strings.Split(string(text), "\n") {
-		line, _, _ = strings.Cut(line, "#")
-		switch words := strings.Fields(line); {
-		case len(words) == 2 && strings.HasPrefix(words[1], "/"):
-			rackByHost[words[0]] = words[1]
-		case len(words) > 0:
-			return fmt.Errorf("%s, line %d: %q is not a host name or IP address and a rack such as /rack1",
-				r.path, i+1, line)
-		}
+	rackByHost, err := parseRacks(string(text))
+	if err != nil {
+		return fmt.Errorf("%s, %w", r.path, err)
 	}
 	r.byHost = rackByHost
 	return nil
+}
+
+func parseRacks(text string) (map[string]string, error) {
+	rackByHost := map[string]string{}
+	for i, line := range strings.Split(text, "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		switch words := strings.Fields(usertext.Trim(line)); {
+		case len(words) == 2 && strings.HasPrefix(words[1], "/"):
+			rackByHost[words[0]] = words[1]
+		case len(words) > 0:
+			return nil, fmt.Errorf("line %d: %.200q is not a host name or IP address and a rack such as /rack1",
+				i+1, line)
+		}
+	}
+	return rackByHost, nil
 }

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/editors"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
@@ -74,4 +77,42 @@ func TestFailedReadOfRacksIsRepeated(t *testing.T) {
 	if node.Rack != "/a" {
 		t.Errorf("got the rack %q, want /a", node.Rack)
 	}
+}
+
+func TestRacksAsEditorsSaveThem(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "topology")
+	random := testenv.Rand(t)
+	want := map[string]string{"dn1": "/zürich", "10.0.0.2": "/b"}
+	for range 50 {
+		content := editors.Save(random, "dn1 /zürich \n\n\uFEFF10.0.0.2\t/b # from another file\n")
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := ReadRacks(path, zerolog.Nop()); err != nil || !maps.Equal(got.byHost, want) {
+			t.Fatalf("%q: got %v and the error %v, want %v", content, got.byHost, err, want)
+		}
+	}
+}
+
+// An accepted table means the same when it is written again in the plainest form.
+func FuzzParseRacks(f *testing.F) {
+	for _, seed := range []string{"dn1 /a\r\n# x\n\n10.0.0.2\t/b # y", "dn1", "dn1 a", "\uFEFFa /b\rc /d", "a\x00 \x00/"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		racks, err := parseRacks(text)
+		if err != nil {
+			if !strings.HasPrefix(err.Error(), "line ") {
+				t.Fatalf("got the error %v, want one that names a line", err)
+			}
+			return
+		}
+		plain := ""
+		for host, rack := range racks {
+			plain += host + " " + rack + "\n"
+		}
+		if again, err := parseRacks(plain); err != nil || !maps.Equal(again, racks) {
+			t.Fatalf("%q: got %v and the error %v, want %v", plain, again, err, racks)
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
+	"github.com/mini-ozone/mini-ozone/internal/system/strayfile"
 )
 
 // Setting names the folder with the certificates of private authorities.
@@ -22,7 +23,7 @@ const Setting = "mini.tls.authorities.dir"
 func FromConf(c *conf.Config) (*x509.CertPool, error) { return Load(c.String(Setting)) }
 
 // Load returns the certificates of the system's authorities and those in the files of a folder, nil if
-// the folder has none or is "".
+// the folder is empty or "". A file without a certificate is an error, unless it is a stray one such as .gitkeep.
 func Load(folder string) (*x509.CertPool, error) {
 	if folder == "" {
 		return nil, nil
@@ -47,12 +48,8 @@ func Load(folder string) (*x509.CertPool, error) {
 		if info.IsDir() {
 			continue
 		}
-		pem, err := os.ReadFile(file)
-		if err != nil {
+		if err := AddFile(trusted, file); err != nil && !strayfile.Is(name) {
 			return nil, err
-		}
-		if !trusted.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s has no certificate", file)
 		}
 	}
 	return trusted, nil

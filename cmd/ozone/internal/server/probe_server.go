@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
 
@@ -33,7 +34,7 @@ func (p *probeServer) start(c *conf.Config) error {
 	}
 	listener = netutil.LimitListener(listener, maxConnections)
 	if certificates := c.String("mini.s3g.tls.cert.file"); certificates != "" {
-		pair, err := tls.LoadX509KeyPair(firstOf(certificates), firstOf(c.String("mini.s3g.tls.key.file")))
+		pair, err := authorities.LoadKeyPair(firstOf(certificates), firstOf(c.String("mini.s3g.tls.key.file")))
 		if err != nil {
 			return cmp.Or(err, listener.Close())
 		}
