@@ -57,7 +57,13 @@ func TestReadmeWithOnlyDocker(t *testing.T) {
 	n.shell(`sed -i 's|docker.io/library/golang:[0-9.]*|` + substitute + `|' compose/Dockerfile`)
 	n.shell("grep -F " + substitute + " compose/Dockerfile") // or the build would ask a registry
 	n.shell(fmt.Sprintf("grep -Fx %q README.md; grep -F %q README.md", start, prefix))
+	// Git for Windows checks out a link as a text file, and text with CRLF unless .gitattributes forbids that.
+	n.shell(`grep -Fx '* -text' .gitattributes
+		find compose/rootfs -type l | while read -r link; do
+			target=$(readlink "$link"); rm "$link"; printf %s "$target" > "$link"
+		done`)
 	n.shell(start)
+	n.shell(`cd compose/ozones3 && </dev/null docker-compose exec -T om /usr/bin/env sh -c '/opt/bin/mc ls local'`)
 	n.follow("README.md", "bin/ozone", "cd compose/ozones3 && </dev/null "+strings.Replace(prefix, "exec", "exec -T", 1))
 
 	// The open store must be published only on loopback.
@@ -226,7 +232,7 @@ func goImage(t *testing.T) string {
 		check(t, err)
 		files = append(files, found...)
 	}
-	for _, program := range []string{"sh", "make", "mkdir", "cp", "chmod", "mv", "rm", "git"} {
+	for _, program := range []string{"sh", "make", "mkdir", "cp", "chmod", "ln", "mv", "rm", "git"} {
 		path, err := exec.LookPath(program)
 		check(t, err)
 		libraries, _ := exec.Command("ldd", path).Output() // a static program has none
