@@ -12,7 +12,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/internal/testenv/editors"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
@@ -81,10 +80,8 @@ func TestFailedReadOfRacksIsRepeated(t *testing.T) {
 
 func TestRacksAsEditorsSaveThem(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "topology")
-	random := testenv.Rand(t)
 	want := map[string]string{"dn1": "/zürich", "10.0.0.2": "/b"}
-	for range 50 {
-		content := editors.Save(random, "dn1 /zürich \n\n\uFEFF10.0.0.2\t/b # from another file\n")
+	for _, content := range testenv.AsSaved(t, "dn1 /zürich\n\n\uFEFF10.0.0.2\t/b # from another file") {
 		if err := os.WriteFile(path, content, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
-	"github.com/mini-ozone/mini-ozone/internal/testenv/editors"
 )
 
 func read(t *testing.T, path string) string {
@@ -43,21 +42,19 @@ func TestPEMAsEditorsSaveIt(t *testing.T) {
 	wantPool := x509.NewCertPool()
 	wantPool.AppendCertsFromPEM([]byte(chain))
 
-	random := testenv.Rand(t)
-	for i := range 50 {
-		content := editors.Save(random, chain)
-		if i == 0 { // joined with cat
-			content = []byte("\uFEFF" + leaf + "\uFEFF" + read(t, issuer))
-		}
+	chains, keys := testenv.AsSaved(t, chain), testenv.AsSaved(t, key)
+	chains["joined with cat"] = []byte("\uFEFF" + leaf + "\uFEFF" + read(t, issuer))
+	keys["joined with cat"] = []byte(key)
+	for way, content := range chains {
 		write(t, certFile, content)
-		write(t, keyFile, editors.Save(random, key))
+		write(t, keyFile, keys[way])
 		got, err := LoadKeyPair(certFile, keyFile)
 		if err != nil || !slices.EqualFunc(got.Certificate, want.Certificate, bytes.Equal) {
-			t.Fatalf("%q: got %d certificates and the error %v, want both", content, len(got.Certificate), err)
+			t.Fatalf("%q: got %d certificates and the error %v, want both", way, len(got.Certificate), err)
 		}
 		pool := x509.NewCertPool()
 		if err := AddFile(pool, certFile); err != nil || !pool.Equal(wantPool) {
-			t.Fatalf("%q: got the error %v or other authorities, want both", content, err)
+			t.Fatalf("%q: got the error %v or other authorities, want both", way, err)
 		}
 	}
 }

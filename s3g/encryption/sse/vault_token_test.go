@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/internal/testenv/editors"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -78,9 +77,7 @@ func TestEndOfTheCertificateIsAnnounced(t *testing.T) {
 
 func TestTokenFileAsEditorsSaveIt(t *testing.T) {
 	v := &Vault{cfg: VaultConfig{TokenFile: filepath.Join(t.TempDir(), "token")}}
-	random := testenv.Rand(t)
-	for range 30 {
-		content := editors.Save(random, "hvs.token ")
+	for _, content := range testenv.AsSaved(t, "hvs.token") {
 		if err := os.WriteFile(v.cfg.TokenFile, content, 0o600); err != nil {
 			t.Fatal(err)
 		}

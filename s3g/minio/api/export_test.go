@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"encoding/binary"
 	"maps"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/internal/testenv/editors"
 )
 
 // zipOf zips pairs of a name and a content.
@@ -40,7 +38,9 @@ func TestExportThatWasEditedAndZippedAgain(t *testing.T) {
 		separator := pick("/", `\`)
 		var pairs []string
 		for _, name := range slices.Sorted(maps.Keys(want)) {
-			pairs = append(pairs, strings.ReplaceAll(outer+name, "/", separator), string(editors.Save(random, want[name])))
+			saved := testenv.AsSaved(t, want[name])
+			way := pick(slices.Sorted(maps.Keys(saved))...)
+			pairs = append(pairs, strings.ReplaceAll(outer+name, "/", separator), string(saved[way]))
 		}
 		stray := pick(outer+".DS_Store", "__MACOSX/"+outer+"photos/._tagging.xml", outer+"photos/Thumbs.db",
 			"desktop.ini", outer+"iam-assets/.users.json.swp")
@@ -73,7 +73,7 @@ func TestArchivesThatAreRefused(t *testing.T) {
 		{"different exports", []string{users, "{}", "./" + users, "{}"}},
 		{"twice", []string{users, "{}", users, "{}"}},
 		{"is not UTF-8", []string{users, "{\"zo\xeb\":{}}"}},
-		{"is not UTF-8", []string{users, string(editors.UTF16(binary.LittleEndian, "{}"))}},
+		{"is not UTF-8", []string{users, "{\x00}\x00"}},
 		{"mc admin cluster bucket import", []string{"b/quota.json", "{}"}},
 	} {
 		if _, err := ReadIAM(zipOf(t, row.pairs...)); err == nil || !strings.Contains(err.Error(), row.want) {

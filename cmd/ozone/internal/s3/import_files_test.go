@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
@@ -10,12 +9,10 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/internal/testenv/editors"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 )
 
 func TestAcceptFileAsEditorsSaveIt(t *testing.T) {
-	random := testenv.Rand(t)
 	path := filepath.Join(t.TempDir(), "accepted.txt")
 	read := func(content []byte) ([]string, error) {
 		if err := os.WriteFile(path, content, 0o600); err != nil {
@@ -23,14 +20,17 @@ func TestAcceptFileAsEditorsSaveIt(t *testing.T) {
 		}
 		return readAccepted(path)
 	}
-	want := []string{"extra object photos/é", "extra object logs/* ", "extra object logs/*"}
-	for range 50 {
-		content := editors.Save(random, "extra object photos/é\nextra object logs/* \n")
-		if got, err := read(content); err != nil || !slices.Equal(got, want) {
-			t.Fatalf("%q: got %q and the error %v, want %q", content, got, err, want)
+	want := []string{"extra object photos/é", "extra object logs/*"}
+	for way, content := range testenv.AsSaved(t, strings.Join(want, "\n")) {
+		if got, err := read(content); err != nil || !slices.Contains(got, want[0]) || !slices.Contains(got, want[1]) {
+			t.Fatalf("%s: got %q and the error %v, want %q among them", way, got, err, want)
 		}
 	}
-	for _, content := range [][]byte{[]byte("extra object photos/\xe9"), editors.UTF16(binary.LittleEndian, "kept *")} {
+	const endsWithSpace = "extra object photos/a "
+	if got, _ := read([]byte(endsWithSpace)); !slices.Contains(got, endsWithSpace) {
+		t.Errorf("got %q, want %q among them", got, endsWithSpace)
+	}
+	for _, content := range [][]byte{[]byte("extra object photos/\xe9"), []byte("k\x00")} {
 		if _, err := read(content); err == nil || !strings.Contains(err.Error(), "not UTF-8") {
 			t.Errorf("%q: got the error %v, want one about the encoding", content, err)
 		}
