@@ -37,7 +37,7 @@ var misspellings = []struct {
 }{
 	{regexp.MustCompile(`\p{Cc}|\x{FEFF}|\x{200B}`), "remove the line break or other invisible character"},
 	{regexp.MustCompile(`^["'“‘]|["”]$`), "write it without quotes"},
-	{regexp.MustCompile(`\$[{(]|(^|/)\$[A-Za-z_]|%[A-Z_]{3,}%`),
+	{regexp.MustCompile(`\$[{(]|(^|/)\$[A-Za-z_]|^%\w+%`),
 		"the variable has no value here: write the whole path, as in /mnt/disk1"},
 	{regexp.MustCompile(`[{}*]|\[\d+-\d+\]`), "write a range with numbers and three dots, as in /mnt/disk{1...4}"},
 	{regexp.MustCompile(`^~`), "only a shell expands ~: write the whole path, as in /home/NAME/data"},

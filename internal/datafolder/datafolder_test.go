@@ -109,6 +109,18 @@ func TestAMisspeltStoreDoesNotStopAnother(t *testing.T) {
 	}
 }
 
+// The data under the literal name are those that the same setting has used until now.
+func TestNoSpellingSwitchesToAnotherStore(t *testing.T) {
+	t.Chdir(t.TempDir())
+	create(t, "d1/datanode.id")
+	for _, text := range []string{"d{1...2}", "[DISK]d1"} {
+		create(t, text+"/datanode.id")
+		if dirs, err := ParseForStore(text); !strings.Contains(fmt.Sprint(err), "data were stored there") {
+			t.Errorf("%s: got %q and the error %v, want a refusal", text, dirs, err)
+		}
+	}
+}
+
 // What Parse accepts has no range left, and every path can be named by the URL that the errors give.
 func FuzzParse(f *testing.F) {
 	for _, text := range []string{"/d{1...4}", "[DISK]file:///a%20b", "~/x", "/a{1..2},/b", "a+b%", "file:"} {
