@@ -231,7 +231,11 @@ func (p Program) parse(args []string, out, errout io.Writer) (o options, code in
 	fs.StringVar(&o.conf, "conf", "", "configuration `path`: ozone-site.xml or its directory (default $OZONE_CONF_DIR)")
 	fs.StringVar(&o.level, "log-level", "", "least severe `level` to log: trace, debug, info, warn, error")
 	if o.health {
-		fs.DurationVar(&o.watch, "watch", 0, "if the server was ready at the last check too, watch it for this `time`")
+		const usage = "if the server was ready at the last check too, watch it for this `time`"
+		fs.Func("watch", usage, func(text string) (err error) {
+			o.watch, err = conf.ParseDuration(text)
+			return err
+		})
 	}
 	fs.Func("D", "set a configuration key, as `key=value`; may be repeated", func(s string) error {
 		if key, _, ok := strings.Cut(s, "="); !ok || key == "" {

@@ -20,8 +20,12 @@ import (
 // MaxFile is the limit for files that have none of their own, in bytes.
 const MaxFile = 4 << 20
 
-// NewReader returns the text of r. It is for lists of any length, and for answers to questions.
+// NewReader returns the text of r. It is for lists of any length, and for answers to questions. Given its own
+// result, it returns that, so that a second question continues in the buffer of the first.
 func NewReader(r io.Reader) *bufio.Reader {
+	if text, ok := r.(*bufio.Reader); ok {
+		return text
+	}
 	if _, ok := terminal(r); ok { // the decoder would wait for three bytes, although the user has pressed Enter
 		return bufio.NewReader(r)
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/usertext"
@@ -32,6 +31,13 @@ func confirmed(s *Session) error {
 // AskYes asks whether to go on and reports whether the answer is "yes".
 func AskYes(s *Session) bool {
 	fmt.Fprint(s.Out, "Enter 'yes' to go on: ")
-	answer, _ := usertext.NewReader(s.In).ReadString('\n')
-	return strings.TrimSpace(answer) == "yes"
+	return s.ReadAnswer() == "yes"
+}
+
+// ReadAnswer returns the next line of standard input without the spaces around it, or "" if there is none.
+func (s *Session) ReadAnswer() string {
+	lines := usertext.NewReader(s.In)
+	s.In = lines // the buffer may already hold the answer to the next question
+	answer, _ := lines.ReadString('\n')
+	return usertext.Trim(answer)
 }

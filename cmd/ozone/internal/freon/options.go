@@ -22,16 +22,14 @@ func (o *loadOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	cli.PositiveFlag(f, &o.Tests, "number-of-tests", "n", 1000, "number of operations, `N`")
 	cli.PositiveFlag(f, &o.Threads, "threads", "t", 10, "number of concurrent operations, `N`")
-	f.DurationVar(&o.Duration, "duration", 0, "run for this long instead of -n operations, such as `30s`")
+	f.Var(cli.Parsed(&o.Duration, "duration", "", conf.ParseDuration), "duration",
+		"run for this long instead of -n operations, such as `30s`")
 	f.StringVarP(&o.prefix, "prefix", "p", "", "`prefix` of the names (default: random)")
 	f.BoolVarP(&o.FailAtEnd, "fail-at-end", "f", false, "continue after a failure, and fail at the end")
 }
 
-// complete is the PreRunE of generators: it checks the duration and chooses a prefix.
+// complete is the PreRunE of generators: it chooses a prefix.
 func (o *loadOptions) complete(*cobra.Command, []string) error {
-	if o.Duration < 0 {
-		return cli.Usagef("--duration must be positive, not %s", o.Duration)
-	}
 	o.prefix = cmp.Or(o.prefix, load.RandomPrefix())
 	return nil
 }

@@ -80,9 +80,7 @@ func (f *files) remove(ctx context.Context, entry file, given flags) error {
 	}
 	if given.has("safely") && len(names) > safeLimit {
 		fmt.Fprintf(f.session.Err, "Proceed deleting %d files? (Y or N) ", len(names))
-		var answer string
-		_, _ = fmt.Fscanln(f.session.In, &answer) // no answer means no
-		if !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
+		if answer := strings.ToLower(f.session.ReadAnswer()); answer != "y" && answer != "yes" {
 			return pathError(entry.location, errAborted)
 		}
 	}

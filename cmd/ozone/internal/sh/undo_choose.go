@@ -4,19 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
-	"golang.org/x/term"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -121,15 +118,9 @@ func (u *undo) chooseAndUndo(ctx context.Context, missing error) error {
 // askForLine asks which line of the list to undo, and returns its number, from 1 to count.
 func (u *undo) askForLine(count int) (int, error) {
 	fmt.Fprint(u.s.Out, "Undo which? ")
-	lines := usertext.NewReader(u.s.In)
-	// The buffer may already hold the answer to the next question. A terminal gives one line at a time, and the next
-	// reader must still recognize it.
-	if file, ok := u.s.In.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
-		u.s.In = lines
-	}
-	answer, _ := lines.ReadString('\n')
+	answer := u.s.ReadAnswer()
 	fmt.Fprintln(u.s.Out)
-	n, err := strconv.Atoi(strings.TrimSpace(answer))
+	n, err := strconv.Atoi(answer)
 	isListed := 1 <= n && n <= count
 	if err != nil || !isListed {
 		return 0, ozerr.New(ozerr.Canceled, "nothing was changed: answer with a number from the list, or use --at")

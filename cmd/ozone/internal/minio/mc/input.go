@@ -47,15 +47,3 @@ func (s *session) keys(args []string) (accessKey, secretKey string, err error) {
 	}
 	return keys[0], keys[1], nil
 }
-
-// readSwitches gives flags the defaults that MinIO's client takes from variables.
-func (s *session) readSwitches() (err error) {
-	for name, isOn := range map[string]*bool{"MC_INSECURE": &s.insecure, "MC_JSON": &s.json, "MC_QUIET": &s.quiet} {
-		if text := s.getenv(name); text != "" {
-			if *isOn, err = usertext.ParseBool(text); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-		}
-	}
-	return nil
-}

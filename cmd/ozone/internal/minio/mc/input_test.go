@@ -148,12 +148,6 @@ func TestConfigurationIsUnderstoodOrRefused(t *testing.T) {
 	c.fails("alias set other "+endpoint+"/photos user password", "must not have a path")
 	c.fails(strings.Replace(set, "://", "://user:password@", 1), "after the URL")
 
-	c.vars["MC_JSON"] = "on"
-	c.contains("alias list other", `"alias":"other"`)
-	c.vars["MC_JSON"] = "maybe"
-	c.fails("alias list", "MC_JSON")
-	c.vars["MC_JSON"] = "off"
-
 	old := `{"version":"9","hosts":` + stores + "}"
 	path := c.write(dir, "config.json", old)
 	c.write(".", "my/photos/a", "")

@@ -44,11 +44,7 @@ func Main(ctx context.Context, args []string, in io.Reader, out, errs io.Writer,
 	root.SetArgs(args)
 	root.SetOut(s.out)
 	root.SetErr(s.errs)
-	err := s.readSwitches()
-	if err == nil {
-		err = root.ExecuteContext(ctx)
-	}
-	if err != nil {
+	if err := root.ExecuteContext(ctx); err != nil {
 		if s.json {
 			_ = s.print(document{"status": "error", "error": document{"message": errorText(err), "type": "error"}}, "")
 			return 1
@@ -93,9 +89,9 @@ func (s *session) newRootCommand() *cobra.Command {
 	})
 	f := root.PersistentFlags()
 	f.StringVarP(&s.configDir, "config-dir", "C", "", "`folder` with config.json (default $MC_CONFIG_DIR or ~/.mc)")
-	f.BoolVar(&s.insecure, "insecure", false, "accept any certificate (default $MC_INSECURE)")
-	f.BoolVarP(&s.quiet, "quiet", "q", false, "print only results and errors (default $MC_QUIET)")
-	f.BoolVar(&s.json, "json", false, "print results as lines of JSON (default $MC_JSON)")
+	f.BoolVar(&s.insecure, "insecure", false, "accept any certificate")
+	f.BoolVarP(&s.quiet, "quiet", "q", false, "print only results and errors")
+	f.BoolVar(&s.json, "json", false, "print results as lines of JSON")
 	f.Bool("no-color", false, "no effect")
 	f.Bool("disable-pager", false, "no effect")
 	return root
