@@ -2,10 +2,12 @@ package api
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -53,6 +55,41 @@ func TestExportThatWasEditedAndZippedAgain(t *testing.T) {
 		}
 		if wantUsers := i%2 == 0; got.HasUsers != wantUsers {
 			t.Fatalf("%q: HasUsers: got %t, want %t", pairs, got.HasUsers, wantUsers)
+		}
+	}
+}
+
+func TestEditBesideTheOwnFileIsNotIgnored(t *testing.T) {
+	export := NewIAM()
+	export.Own = NewIAM()
+	for _, part := range []*IAM{export, export.Own} {
+		part.Users["alice"] = User{SecretKey: "old-secret", Status: Enabled}
+		part.Policies["p"] = []byte(`{ "Statement": "<a>" }`)
+		part.Keys["k"] = Key{Parent: "alice", Claims: map[string]any{"exp": 1800000000}, Expiration: time.Now()}
+	}
+	zipped, err := export.Zip()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for edited, want := range map[string]string{"": "old-secret", ownFile: "new-secret", iamFolder + "users.json": ""} {
+		files, err := Unzip(zipped)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var pairs []string
+		for name, text := range files {
+			if name == edited {
+				text = bytes.ReplaceAll(text, []byte("old-"), []byte("new-"))
+			}
+			pairs = append(pairs, name, strings.ReplaceAll(string(text), "{", "{\r\n  "))
+		}
+		got, err := ReadIAM(zipOf(t, pairs...))
+		if want == "" {
+			if !strings.Contains(fmt.Sprint(err), "make the changes in that file") {
+				t.Errorf("an edit of %s: got the error %v, want one with advice", edited, err)
+			}
+		} else if err != nil || got.Users["alice"].SecretKey != want {
+			t.Errorf("an edit of %q: got %+v and the error %v, want the secret %s", edited, got, err, want)
 		}
 	}
 }

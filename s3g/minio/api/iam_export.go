@@ -2,8 +2,10 @@ package api
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -121,37 +123,72 @@ func (e Export) IAM() (*IAM, error) {
 	if !e.HasUsers {
 		return nil, errors.New(`it has settings of buckets, so import it with "mc admin cluster bucket import"`)
 	}
-	all := NewIAM()
-	files := all.files()
-	if e.Files[ownFile] != nil { // an export of Mini Ozone, which has everything in this file
-		files = []file{{ownFile, all}}
+	forMinIO := NewIAM()
+	if err := e.decode(forMinIO.files()...); err != nil || e.Files[ownFile] == nil {
+		return forMinIO, err
 	}
+	own := ownDocument{IAM: NewIAM()}
+	if err := e.decode(file{ownFile, &own}); err != nil {
+		return nil, err
+	}
+	if own.OthersSum != "" && own.OthersSum != forMinIO.sum() && !forMinIO.IsEmpty() {
+		return nil, fmt.Errorf("the files beside %s were edited, but they are only for MinIO: "+
+			"make the changes in that file, and remove the others", ownFile)
+	}
+	return own.IAM, nil
+}
+
+// decode parses those of the files that the export has.
+func (e Export) decode(files ...file) error {
 	for _, f := range files {
 		// Decoding null would set a map to nil.
 		if text, ok := e.Files[f.name]; ok && string(bytes.TrimSpace(text)) != "null" {
 			if err := json.Unmarshal(text, f.content); err != nil {
-				return nil, invalidFile(f.name, err)
+				return invalidFile(f.name, err)
 			}
 		}
 	}
-	return all, nil
+	return nil
+}
+
+// ownDocument is the content of ownFile.
+type ownDocument struct {
+	*IAM
+	// OthersSum reveals an edit of the other files, which would have no effect.
+	OthersSum string `json:",omitempty"`
+}
+
+// sum returns a checksum of the entities, which does not depend on how their files were saved.
+func (i *IAM) sum() string {
+	text, _ := json.Marshal(i) // it has been read from JSON
+	return fmt.Sprintf("%.8x", sha256.Sum256(text))
 }
 
 // Zip encodes the export as MinIO does: as a zip archive with one JSON file for each kind of entity.
 func (i *IAM) Zip() ([]byte, error) {
 	var all []Document
-	files := i.files()
-	// i.Own is a fuller export for Mini Ozone, with the policies that MinIO cannot express. It goes into an extra file,
-	// which MinIO ignores.
-	if i.Own != nil {
-		files = append(files, file{ownFile, i.Own})
-	}
-	for _, f := range files {
+	written := Export{Files: map[string][]byte{}}
+	for _, f := range i.files() {
 		text, err := json.Marshal(f.content)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, Document{f.name, text})
+		written.Files[f.name] = text
 	}
-	return Zip(all)
+	if i.Own == nil {
+		return Zip(all)
+	}
+
+	// i.Own is a fuller export for Mini Ozone, with the policies that MinIO cannot express. It goes into an extra file,
+	// which MinIO ignores.
+	asRead := NewIAM() // JSON can round numbers and replace bytes
+	if err := written.decode(asRead.files()...); err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(ownDocument{i.Own, asRead.sum()})
+	if err != nil {
+		return nil, err
+	}
+	return Zip(append(all, Document{ownFile, text}))
 }
