@@ -43,8 +43,16 @@ func TestComposeFirstUse(t *testing.T) {
 	c.awaitStatus("put OZONE_REPLICATION_FACTOR=3 into .env")
 	c.write(".env", "OZONE_REPLICATION_FACTOR=3\n")
 
-	t.Log("secure mode keeps the data")
+	t.Log("a line in docker-config is not overridden")
 	openSettings := c.read("docker-config")
+	c.write("docker-config", openSettings+"OZONE-SITE.XML_ozone.server.default.replication=1\n"+
+		"OZONE-SITE.XML_mini.disk.capacity=77GB\n")
+	effective := c.run("run", "--rm", "--no-deps", "-T", "om", "ozone", "getconf", "--set-only")
+	wantCount(t, effective, "ozone.server.default.replication=1 ", 1)
+	wantCount(t, effective, "mini.disk.capacity=77GB ", 1)
+	c.write("docker-config", openSettings)
+
+	t.Log("secure mode keeps the data")
 	c.shell(codeBelow(t, "compose/README.md", "Turn on secure mode"))
 	wantCount(t, c.read("docker-config"), "choose-a-password", 0) // git tracks this file
 	c.up()

@@ -94,7 +94,7 @@ var keys = []Key{
 	{Name: "mini.datanode.rack", Kind: KindString, Default: "",
 		Doc: "The rack or zone of this datanode, such as /rack1. Copies are in at least two racks, " +
 			"and on different machines, if possible. If it is empty, net.topology.table.file.name counts."},
-	{Name: "mini.disk.capacity", Kind: KindSize, Default: "0", Min: "0",
+	{Name: "mini.disk.capacity", Kind: KindSize, Default: "0", Min: "0", Env: "OZONE_DISK_CAPACITY",
 		Doc: "How much the store's folder on each disk may hold, for a quota or a virtual disk whose limit the file " +
 			"system does not show. 0: the whole disk."},
 	{Name: "mini.log.level", Kind: KindString, Default: "info",
@@ -383,6 +383,6 @@ var keys = []Key{
 			"A server that other machines can reach, or a store that has run in secure mode, starts in open mode " +
 			"only if you set `false` yourself."},
 	{Name: "ozone.server.default.replication", Kind: KindInt, Default: "3", OneOf: []string{"1", "3"},
-		Aliases: []string{"ozone.replication"},
-		Doc:     "Number of copies of each block in a new bucket: 1 or 3."},
+		Aliases: []string{"ozone.replication"}, Env: "OZONE_DEFAULT_REPLICATION",
+		Doc: "Number of copies of each block in a new bucket: 1 or 3."},
 }
