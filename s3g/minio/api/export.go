@@ -50,8 +50,10 @@ func ReadExport(zipped []byte) (Export, error) {
 			firstEntry, firstOuter = entry, outer
 			export.HasUsers = isOfUsers
 		}
-		text := usertext.Decode(entries[entry])
+		text, err := usertext.DecodeXML(entries[entry]) // JSON has no declaration
 		switch {
+		case err != nil:
+			return Export{}, invalidFile(entry, err)
 		case folder == "" || (!isOfUsers && !isBucketFile(file)):
 			return Export{}, fmt.Errorf("%.200q is not a file of an export, such as iam-assets/users.json or "+
 				"BUCKET/policy.json: rename or remove it", entry)

@@ -59,6 +59,13 @@ func TestExportThatWasEditedAndZippedAgain(t *testing.T) {
 	}
 }
 
+func TestExportObeysTheDeclarationOfItsXML(t *testing.T) {
+	got, err := ReadExport(zipOf(t, "photos/tagging.xml", `<?xml version="1.0" encoding="latin1"?>`+"<a>\xe9</a>"))
+	if want := `<?xml version="1.0" encoding="UTF-8"?><a>é</a>`; string(got.Files["photos/tagging.xml"]) != want {
+		t.Errorf("got %q and the error %v, want %q", got.Files, err, want)
+	}
+}
+
 func TestEditBesideTheOwnFileIsNotIgnored(t *testing.T) {
 	export := NewIAM()
 	export.Own = NewIAM()
