@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/datafolder"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/usertext"
@@ -51,7 +52,7 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	c.Fill(&cfg)
 	cfg.Memory = memory.FromConf(c)
 	if err := c.CheckReferences("mini.backup.password", "mini.backup.exclude"); err != nil { // also for commands
-		return cfg, err
+		return cfg, ozerr.New(ozerr.InvalidArgument, "%v", err)
 	}
 	if cfg.To, err = ParseAddress(cfg.To); err != nil {
 		return cfg, fmt.Errorf("%s: %w", c.Source("mini.backup.to"), err)
@@ -70,7 +71,7 @@ func ParseAddress(text string) (string, error) {
 	if backend.IsFolder(text) || strings.HasPrefix(text, "file:") {
 		return datafolder.ParseOne(text)
 	}
-	return text, nil
+	return backend.ParseURL(text)
 }
 
 // buffers returns the bytes for packs, or for the cache of a restore.
@@ -91,4 +92,4 @@ func (c Config) BackendOptions(address string) backend.Options {
 func EncryptionKeys(c *conf.Config) ([]byte, error) { return encryption.ReadKeys(c, ReadKeyFile) }
 
 // ReadKeyFile returns the text of a file with keys, whoever may read it.
-func ReadKeyFile(path string) ([]byte, error) { return usertext.ReadFile(path, usertext.MaxFile) }
+func ReadKeyFile(path string) ([]byte, error) { return usertext.ReadCommented(path, usertext.MaxFile) }

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -63,6 +64,21 @@ func isFromMinIO(header http.Header) bool {
 	// Proxies often replace the Server header, but they pass on the host id. MinIO's looks like a SHA-256 in hex.
 	hostID, err := hex.DecodeString(header.Get("X-Amz-Id-2"))
 	return err == nil && len(hostID) == sha256.Size
+}
+
+// strayText matches what gets into the path of an address by mistake: a query, a comment, or the end of a line.
+var strayText = regexp.MustCompile(`\?|\s#|[\s\pZ]$`)
+
+// ParseURL returns the address of a bucket that a user has written. It refuses stray text instead of dropping it,
+// because a backup may exist under such a prefix. An address that ends with a slash is taken as it is.
+func ParseURL(text string) (string, error) {
+	text = strings.TrimLeftFunc(text, unicode.IsSpace)
+	address, _ := storeurl.Parse(text) // Open reports a malformed address
+	if stray := strayText.FindString(address.Path); stray != "" && !strings.HasSuffix(text, "/") {
+		return "", fmt.Errorf("the address of the backup has %q in its path: remove the query, the comment or the "+
+			"white space at its end. If a backup has exactly this prefix, add a / to the end instead", stray)
+	}
+	return text, nil
 }
 
 // openBucket sets up an S3 client for an address such as https://KEY:SECRET@HOST/BUCKET/PREFIX. It sends no request.
@@ -120,7 +136,13 @@ func (o Options) httpTransport() (http.RoundTripper, error) {
 	return transport, nil
 }
 
-func (b *s3Bucket) String() string { return strings.TrimSuffix(b.address(b.prefix), "/") }
+func (b *s3Bucket) String() string {
+	address := strings.TrimSuffix(b.address(b.prefix), "/")
+	if strayText.MatchString(address) {
+		return address + "/" // as ParseURL demands
+	}
+	return address
+}
 
 func (b *s3Bucket) address(key string) string {
 	return b.s3.EndpointURL().String() + "/" + b.bucket + "/" + key

@@ -23,3 +23,28 @@ func TestEscapedSecretIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestStrayTextDoesNotEnterThePrefix(t *testing.T) {
+	const bucket = "https://key:a?b #c@host/bucket/"
+	for prefix, isStray := range map[string]bool{
+		"p\r": true, "p ": true, "p/ ": true, "p?region=eu": true, "p # offsite": true, "my store#1": false,
+	} {
+		address, err := ParseURL(" " + bucket + prefix)
+		if (err != nil) != isStray {
+			t.Errorf("%q: got the error %v, want one: %v", prefix, err, isStray)
+		}
+		if err != nil {
+			if !strings.Contains(err.Error(), "add a /") || strings.Contains(err.Error(), "a?b") {
+				t.Errorf("%q: got the error %q, want the remedy and no secret", prefix, err)
+			}
+			address, _ = ParseURL(bucket + prefix + "/")
+		}
+		b, err := openBucket(Options{Address: address})
+		if err != nil || b.prefix != prefix+"/" {
+			t.Fatalf("%q: got %+v and error %v, want that prefix", prefix, b, err)
+		}
+		if _, err := ParseURL(b.String()); err != nil {
+			t.Errorf("%q: got the error %v for the printed address, want none", prefix, err)
+		}
+	}
+}
