@@ -111,7 +111,8 @@ func whyNoKeyOpens(keyFiles [][]byte) error {
 		return dataformat.ErrOlder
 	}
 	return fmt.Errorf(`the password is wrong, or %s and %s are both damaged. If the password was set with a space at `+
-		`either end, in UTF-16 or as ${...}, set it anew with "ozone backup password --old-file"`, keyFile, keyCopy)
+		`either end, in quotes, in UTF-16 or as ${...}, set it anew with "ozone backup password --old-file"`,
+		keyFile, keyCopy)
 }
 
 // tryKeyFile decrypts a key file with the password. If that works, it adds the key to be.keys, and makes it the key for

@@ -70,10 +70,14 @@ func TestUnsetReferenceIsAnErrorWhereItIsUsed(t *testing.T) {
 	}{
 		{"mini.s3g.root.secret.key=${env.SECRET}", []Role{RoleGateway, RoleStore}, "variable SECRET"},
 		{"mini.s3g.root.secret.key=a${env.SECRET}b", []Role{RoleGateway, RoleStore}, "variable SECRET"},
-		{"mini.s3g.root.secret.key=${SECRET}", []Role{RoleGateway, RoleStore}, "${SECRET}"},
-		{"mini.s3g.root.secret.key=${env.SECRET:-a b}", []Role{RoleGateway, RoleStore}, "write the value itself"},
+		{"mini.s3g.root.secret.key=${SECRET}", []Role{RoleGateway, RoleStore}, "${...}"},
+		{"mini.s3g.root.secret.key=${env.SECRET:-a b}", []Role{RoleGateway, RoleStore}, "${...}"},
+		{"mini.s3g.root.secret.key=${env.SET-SECRET}", []Role{RoleGateway, RoleStore}, "variable SET-SECRET"},
+		{"mini.s3g.root.secret.key=$ROOT_SECRET", []Role{RoleGateway, RoleStore}, "${...}"},
+		{`mini.backup.password="quoted-password"`, []Role{RoleGateway, RoleStore}, "--old-file"},
+		{"mini.s3g.openid.client.id=${env.SET", []Role{RoleGateway, RoleStore}, "${env.SET has no value"},
 		{"mini.s3g.root.secret.key=x9${q}7k", nil, ""},
-		{"mini.s3g.root.secret.key=${env.SECRET:-a}${env.SECRET-b}${env.SET}", nil, ""},
+		{"mini.s3g.root.secret.key=${env.SECRET:-a}${env.SET}", nil, ""},
 		{"mini.s3g.region=eu-${zone}", []Role{RoleGateway, RoleOM, RoleStore}, "${zone}"},
 		{"ozone.om.s3.secret.key=${env.KEY}", []Role{RoleOM, RoleStore}, "variable KEY"},
 		{"mini.datanode.rack=${env.RACK}", []Role{RoleDatanode, RoleStore}, "variable RACK"},
@@ -101,10 +105,36 @@ func TestMisspeltFolderOfTheFileIsRefused(t *testing.T) {
 	if _, err := Load(Options{Environ: []string{"OZONE_CONF_DIR=~/conf"}}); !strings.Contains(fmt.Sprint(err), "~") {
 		t.Errorf("got the error %v, want one about ~", err)
 	}
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, SiteFile+".txt"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for folder, want := range map[string]int{dir: 1, dir + "/missing": 1, t.TempDir(): 0} {
+		c, err := Load(Options{Environ: []string{"OZONE_CONF_DIR=" + folder}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(c.Warnings()) != want {
+			t.Errorf("%s: got the warnings %q, want %d", folder, c.Warnings(), want)
+		}
+	}
+}
+
+func TestListOfNamesIsTheSameHoweverItIsTyped(t *testing.T) {
+	for _, text := range []string{"a.test,b.test", "a.test b.test", `"a.test, b.test"`, `'a.test','b.test'`} {
+		c, err := Load(Options{Environ: []string{envPrefix + "ozone.s3g.domain.name=" + text}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Strings("ozone.s3g.domain.name"); !slices.Equal(got, []string{"a.test", "b.test"}) {
+			t.Errorf("%s: got %q", text, got)
+		}
+	}
 }
 
 func TestMisspeltPrefixOfAVariableIsRefused(t *testing.T) {
-	for _, prefix := range []string{"OZONE_SITE.XML_", "ozone-site.xml_", "OZONE-SITE_XML_", "\uFEFFOZONE-SITE.XML_"} {
+	for _, prefix := range []string{"OZONE_SITE.XML_", "ozone-site.xml_", "OZONE_SITE_XML_", "OZONE-SITE_",
+		"export OZONE-SITE.XML_", "\uFEFFOZONE-SITE.XML_"} {
 		_, err := Load(Options{Environ: []string{prefix + "ozone.security.enabled=true"}})
 		if !strings.Contains(fmt.Sprint(err), "exactly "+envPrefix) {
 			t.Errorf("%q: got the error %v, want one with the right prefix", prefix, err)

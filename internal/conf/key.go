@@ -15,6 +15,11 @@ type Key struct {
 	Secret  bool     // the value is never shown
 	Env     string   // an environment variable that also sets it; OZONE-SITE.XML_NAME overrides it
 
+	// IsPassword marks a Secret that is one password or token, and so follows the rules of usertext.Secret.
+	IsPassword bool
+	// HasWords marks a list whose entries never contain spaces, so that spaces separate them like commas.
+	HasWords bool
+
 	// Unstable marks a key that tunes how the servers work inside. Any release may change or remove it.
 	Unstable bool
 

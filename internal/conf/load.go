@@ -19,7 +19,8 @@ const SiteFile = "ozone-site.xml"
 // envPrefix is the prefix of environment variables that set a key.
 const envPrefix = "OZONE-SITE.XML_"
 
-var misspeltPrefix = regexp.MustCompile(`(?i)^\W*ozone.site.xml.+\.`)
+// misspeltPrefix matches the names that are meant to have envPrefix.
+var misspeltPrefix = regexp.MustCompile(`(?i)^\W*(export\s+)?ozone.(site|default)(.xml)?.(ozone|hdds|mini|net)[._]`)
 
 // Options are the sources of Load. With the zero value, all keys have their defaults.
 type Options struct {
@@ -100,6 +101,7 @@ func (c *Config) loadFile(o Options) error {
 	}
 	text, err := usertext.ReadXML(path, usertext.MaxFile)
 	if errors.Is(err, fs.ErrNotExist) && o.File == "" { // unlike --conf, OZONE_CONF_DIR need not lead to a file
+		c.warnOfMissingFile(path)
 		return nil
 	}
 	if err != nil {
@@ -119,6 +121,16 @@ func (c *Config) loadFile(o Options) error {
 		c.put(name, p.Value, path)
 	}
 	return nil
+}
+
+// warnOfMissingFile warns if OZONE_CONF_DIR, which has led to path, looks like a mistake.
+func (c *Config) warnOfMissingFile(path string) {
+	const ofImage = "/etc/ozone" // the image names this folder, but has it only if it is mounted
+	if filepath.Base(path) != SiteFile && path != ofImage {
+		c.warnings = append(c.warnings, "OZONE_CONF_DIR: "+path+" does not exist, so no settings were read from it")
+	} else if _, err := os.Stat(path + ".txt"); err == nil { // as Notepad names it
+		c.warnings = append(c.warnings, path+".txt is ignored: rename it to "+SiteFile)
+	}
 }
 
 // Home returns the home directory in the environment that was loaded, or "".

@@ -73,7 +73,8 @@ var keys = []Key{
 		Doc: "How long restore points are kept. Object lock protects their files for twice as long. " +
 			"If it is not set, an existing backup keeps a longer value that it was last written with."},
 	{Name: "mini.backup.password", Kind: KindString, Default: "", Env: "OZONE_BACKUP_PASSWORD", Secret: true,
-		Doc: "The password of the backup. Nothing can be restored without it."},
+		IsPassword: true,
+		Doc:        "The password of the backup. Nothing can be restored without it."},
 	{Name: "mini.backup.to", Kind: KindString, Default: "", Env: "OZONE_BACKUP_TO", Secret: true,
 		Doc: "Where gateways keep a backup of the whole store: https://KEY:SECRET@HOST/BUCKET/PREFIX, or a folder."},
 	{Name: "mini.datanode.compact.interval", Kind: KindDuration, Default: "1m", Unstable: true,
@@ -173,7 +174,9 @@ var keys = []Key{
 	{Name: "mini.s3g.audit.file", Kind: KindString, Default: "",
 		Doc: "Secure mode: file to which the audit log of all requests is appended, instead of the ordinary log."},
 	{Name: "mini.s3g.audit.webhook.token", Kind: KindString, Default: "", Secret: true,
-		Doc: "Authorization header of the requests to mini.s3g.audit.webhook.url. A single word is a bearer token."},
+		IsPassword: true,
+		Doc: "Authorization header of the requests to mini.s3g.audit.webhook.url. A single word is a " +
+			"bearer token."},
 	{Name: "mini.s3g.audit.webhook.url", Kind: KindString, Default: "", Secret: true,
 		Doc: "Secure mode: URL to which the audit log of all requests is posted, instead of the ordinary log."},
 	{Name: "mini.s3g.bucket.delete.uploads", Kind: KindBool, Default: "true",
@@ -192,6 +195,7 @@ var keys = []Key{
 	{Name: "mini.s3g.console.enabled", Kind: KindBool, Default: "true",
 		Doc: "Serve the web console. Without it, web pages in buckets are not restricted to a sandbox in secure mode."},
 	{Name: "mini.s3g.cors.origins", Kind: KindList, Default: "",
+		HasWords: true,
 		Doc: "Origins whose web pages may use buckets without CORS rules, separated by commas; * allows all. " +
 			"By default there are none, as on AWS, but ozone server in secure mode allows all, as MinIO does."},
 	{Name: "mini.s3g.default.buckets", Kind: KindString, Default: "", Env: "MINIO_DEFAULT_BUCKETS",
@@ -228,8 +232,9 @@ var keys = []Key{
 	{Name: "mini.s3g.openid.client.id", Kind: KindString, Default: "",
 		Doc: "Single sign-on: the client id of the store at the identity provider."},
 	{Name: "mini.s3g.openid.client.secret", Kind: KindString, Default: "", Secret: true,
-		Env: "OZONE_OPENID_CLIENT_SECRET",
-		Doc: "Single sign-on: the client secret. Changing it ends all sessions of single sign-on."},
+		Env:        "OZONE_OPENID_CLIENT_SECRET",
+		IsPassword: true,
+		Doc:        "Single sign-on: the client secret. Changing it ends all sessions of single sign-on."},
 	{Name: "mini.s3g.openid.config.url", Kind: KindString, Default: "",
 		Doc: "Single sign-on: the provider's URL that ends with /.well-known/openid-configuration; empty: off."},
 	{Name: "mini.s3g.openid.display.name", Kind: KindString, Default: "",
@@ -256,7 +261,8 @@ var keys = []Key{
 		Doc: "Secure mode: access key of the administrator, who may do everything with S3; empty: none. " +
 			"Must be the same on every gateway."},
 	{Name: "mini.s3g.root.secret.key", Kind: KindString, Default: "", Env: "OZONE_ROOT_SECRET_KEY", Secret: true,
-		Doc: "Secure mode: secret key of the administrator."},
+		IsPassword: true,
+		Doc:        "Secure mode: secret key of the administrator."},
 	{Name: "mini.s3g.sigv2.enabled", Kind: KindBool, Default: "true",
 		Doc: "Accept requests and presigned URLs signed with AWS Signature Version 2."},
 	{Name: "mini.s3g.sse.c.over.http", Kind: KindBool, Default: "true",
@@ -279,6 +285,7 @@ var keys = []Key{
 		Doc: "Folder with certificates (PEM) of authorities to trust besides the system's, for all outgoing " +
 			"connections."},
 	{Name: "mini.web.hosts", Kind: KindList, Default: "",
+		HasWords: true,
 		Doc: "Host names and domains under which browsers may use the servers in open mode, separated by commas. " +
 			"IP addresses, localhost and names that no website can have are always allowed, " +
 			"and ozone.s3g.domain.name for S3 (docs/reference/security.md)."},
@@ -356,6 +363,7 @@ var keys = []Key{
 	{Name: "ozone.s3g.bucket.recreate.conflict", Kind: KindBool, Default: "false",
 		Doc: "Answer 409 BucketAlreadyOwnedByYou when a bucket is created again by its owner, instead of 200."},
 	{Name: "ozone.s3g.domain.name", Kind: KindList, Default: "",
+		HasWords: true,
 		Doc: "Domains for virtual-host style requests, whose host name is BUCKET.DOMAIN. " +
 			"On your own machine, use localhost,s3g.localhost."},
 	{Name: "ozone.s3g.http-address", Kind: KindAddress, Default: "0.0.0.0:9878",

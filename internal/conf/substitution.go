@@ -50,17 +50,15 @@ func (c *Config) expandNoting(text string, note func(name string)) (string, erro
 	}
 }
 
-// variable returns the value of ${name}, and whether there is one. name is a key, env.NAME,
-// env.NAME:-fallback, or env.NAME-fallback, which keeps an empty value.
+// variable returns the value of ${name}, and whether there is one. name is a key, env.NAME or env.NAME:-fallback.
 func (c *Config) variable(name string) (string, bool) {
 	if env, ok := strings.CutPrefix(name, "env."); ok {
-		env, fallback, hasFallback := strings.Cut(env, "-")
-		env, replacesEmpty := strings.CutSuffix(env, ":")
+		env, fallback, hasFallback := strings.Cut(env, ":-")
 		value, isSet := c.env[env]
-		if hasFallback && (!isSet || (value == "" && replacesEmpty)) {
+		if value == "" && hasFallback {
 			return fallback, true
 		}
-		return value, isSet
+		return strings.TrimRight(value, "\r\n"), isSet // a file with CRLF leaves a CR in each variable
 	}
 	if k, ok := find(name); ok {
 		raw, _ := c.raw(k)

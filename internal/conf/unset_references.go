@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // Role is what a program does. Programs share a configuration file, but not their variables: only the gateway needs the
@@ -42,8 +44,8 @@ func (r Role) uses(key string) bool {
 	return r != 0
 }
 
-// leftover matches a reference that expand has not replaced.
-var leftover = regexp.MustCompile(`\$\{[^{}]*\}`)
+// leftover matches a reference that expand has not replaced, or one without its closing brace.
+var leftover = regexp.MustCompile(`\$\{([^{}]*\}|env\.[^{}]*$)`)
 
 // CheckReferences returns an error if one of the keys refers to a variable or a name that has no value. Otherwise the
 // text of the reference, which anybody can guess, would be the secret. Load checks the keys that its Role uses.
@@ -53,17 +55,33 @@ func (c *Config) CheckReferences(names ...string) error {
 		k, _ := find(name) // an unknown key has no value
 		raw, source := c.raw(k)
 		text, _ := c.expand(raw) // check reports the errors
-		for _, ref := range leftover.FindAllString(text, -1) {
-			variable, isVariable := strings.CutPrefix(strings.Trim(ref, "${}"), "env.")
-			switch {
-			case isVariable && !strings.ContainsAny(variable, " \t$"):
-				errs = append(errs, fmt.Errorf("%s: %s needs the environment variable %s, which is not set",
-					source, k.Name, variable))
-			case isVariable || !k.Secret || ref == text: // a random password may have such characters
-				errs = append(errs, fmt.Errorf("%s: %s refers to %s, which has no value: write the value itself, "+
-					"or ${env.NAME} for an environment variable", source, k.Name, ref))
-			}
+		err := checkExpanded(k, text)
+		if err != nil && k.Name == "mini.backup.password" {
+			err = fmt.Errorf(`%w. If a backup has this very text as its password, change that with `+
+				`"ozone backup password --old-file"`, err)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %s: %w", source, k.Name, err))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// unsetVariable matches a reference that only lacks its variable.
+var unsetVariable = regexp.MustCompile(`\$\{env\.([\w.-]+)\}`)
+
+func checkExpanded(k Key, text string) error {
+	if match := unsetVariable.FindStringSubmatch(text); match != nil {
+		return fmt.Errorf("the environment variable %s is not set", match[1])
+	}
+	if k.IsPassword {
+		_, err := usertext.Secret(text)
+		return err
+	}
+	// A random token may contain such characters.
+	ref := leftover.FindString(text)
+	if ref != "" && (!k.Secret || ref == text || strings.HasPrefix(ref, "${env.")) {
+		return fmt.Errorf("%s has no value: write the value itself, ${env.NAME}, or ${env.NAME:-word}", show(k, ref))
+	}
+	return nil
 }

@@ -32,6 +32,12 @@ const (
 // parse converts text to the Go type of k's kind and checks that the value is allowed.
 func (k Key) parse(text string) (any, error) {
 	text = usertext.Trim(text)
+	if !k.IsPassword { // for a password, quotes may be part of it, so CheckReferences refuses them
+		text = usertext.Unquote(text)
+	}
+	if k.HasWords {
+		text = strings.Join(strings.Fields(text), ",")
+	}
 	v, err := k.Kind.parse(text, k.Default)
 	if err != nil {
 		return nil, err
@@ -112,11 +118,11 @@ func (kind Kind) parse(text, fallback string) (any, error) {
 	}
 }
 
-// ParseList splits a comma-separated list and drops blanks and empty entries.
+// ParseList splits a comma-separated list and drops blanks, quotes and empty entries.
 func ParseList(text string) []string {
 	var list []string
 	for s := range strings.SplitSeq(text, ",") {
-		if s = strings.TrimSpace(s); s != "" {
+		if s = usertext.Unquote(strings.TrimSpace(s)); s != "" {
 			list = append(list, s)
 		}
 	}

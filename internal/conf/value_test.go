@@ -98,6 +98,8 @@ func TestParseXML(t *testing.T) {
 		`<configuration><property name="a"><vaule>1</vaule></property>`:                 "unexpected <vaule>",
 		`<configuration><property name="a"><value>1</value><value>2</value></property>`: "unexpected <value>",
 		`<configuration><property name="a"><value>p<b/>w</value></property>`:            "unexpected <value>",
+		`<configuration><property name="a" Value="1"/>`:                                 "lower case",
+		`<configuration><property name="a"><value value="1"/></property>`:               "unexpected <value>",
 		`<configuration><property name="a">true</property>`:                             "outside of <value>",
 		`<configuration><property name="a" final="maybe"/>`:                             "<final> of a",
 	} {

@@ -21,13 +21,15 @@ type Property struct {
 
 // xmlProperty covers both forms that Hadoop accepts: elements and attributes.
 type xmlProperty struct {
-	Name     string `xml:"name,attr"`
-	Value    string `xml:"value,attr"`
-	Final    string `xml:"final,attr"`
-	Text     string `xml:",chardata"`
+	Name     string     `xml:"name,attr"`
+	Value    string     `xml:"value,attr"`
+	Final    string     `xml:"final,attr"`
+	Text     string     `xml:",chardata"`
+	Others   []xml.Attr `xml:",any,attr"`
 	Children []struct {
 		XMLName xml.Name
 		Text    string     `xml:",chardata"`
+		Attrs   []xml.Attr `xml:",any,attr"`
 		Nested  []struct{} `xml:",any"`
 	} `xml:",any"`
 }
@@ -95,7 +97,7 @@ func parseProperty(d *xml.Decoder, t xml.StartElement) (Property, error) {
 	for _, child := range x.Children {
 		switch element := child.XMLName.Local; {
 		case slices.Contains([]string{"description", "tag", "source"}, element):
-		case unread[element] == nil || len(child.Nested) > 0:
+		case unread[element] == nil || len(child.Nested) > 0 || slices.ContainsFunc(child.Attrs, isMisplaced):
 			return Property{}, errorAtLine(d, "unexpected <%s>: a property has one <name> and one <value>, "+
 				"with only text in them", element)
 		default:
@@ -110,11 +112,16 @@ func parseProperty(d *xml.Decoder, t xml.StartElement) (Property, error) {
 		return Property{}, errorAtLine(d, "property without a name")
 	case unread["value"] != nil && usertext.Trim(x.Text) != "":
 		return Property{}, errorAtLine(d, "%s has text outside of <value>", name)
+	case slices.ContainsFunc(x.Others, isMisplaced):
+		return Property{}, errorAtLine(d, "%s: write its attributes in lower case", name)
 	case err != nil:
 		return Property{}, errorAtLine(d, "<final> of %s: %v", name, err)
 	}
 	return Property{Name: name, Value: x.Value, IsFinal: isFinal}, nil
 }
+
+// isMisplaced reports whether an attribute that nothing reads is meant to give the value.
+func isMisplaced(a xml.Attr) bool { return strings.EqualFold(a.Name.Local, "value") }
 
 // errorAtLine returns an error with the current line of the decoder.
 func errorAtLine(d *xml.Decoder, format string, args ...any) error {

@@ -35,15 +35,18 @@ var misspellings = []struct {
 	pattern *regexp.Regexp
 	advice  string
 }{
-	{regexp.MustCompile(`\p{Cc}|\x{FEFF}|\x{200B}`), "remove the line break or other invisible character"},
-	{regexp.MustCompile(`^["'“‘]|["”]$`), "write it without quotes"},
-	{regexp.MustCompile(`\$[{(]|(^|/)\$[A-Za-z_]|^%\w+%`),
+	{regexp.MustCompile(`[\p{Cc}\p{Cf}]`), "remove the line break or other invisible character"},
+	{regexp.MustCompile(`^["'“‘„«]|["”“]$`), "write it without quotes"},
+	{regexp.MustCompile("\\$[{(]|\\$[A-Z_]{2}|^\\$|{{|`|%[A-Z_]*[G-Z][A-Z_]*%"),
 		"the variable has no value here: write the whole path, as in /mnt/disk1"},
-	{regexp.MustCompile(`[{}*]|\[\d+-\d+\]`), "write a range with numbers and three dots, as in /mnt/disk{1...4}"},
+	{regexp.MustCompile(`[{}*?]|\w\[[^]]*\]|\d\.\.+\d`),
+		"write a range with numbers and three dots, as in /mnt/disk{1...4}"},
 	{regexp.MustCompile(`^~`), "only a shell expands ~: write the whole path, as in /home/NAME/data"},
 	{regexp.MustCompile(`^\[\w*\]`), "the tags before a path are [DISK], [SSD], [ARCHIVE] and [RAM_DISK]"},
-	{regexp.MustCompile(`^[A-Za-z]:[\\/]|^\.{0,2}\\`), "write a path of this system, as in /mnt/disk1"},
-	{regexp.MustCompile(`[,;:]\s*/[^/]|\s/[^/]`), "name one folder at a time, or a range, as in /mnt/disk{1...4}"},
+	{regexp.MustCompile(`^[A-Za-z]:|\\`), "write a path of this system without backslashes, as in /mnt/disk1"},
+	{regexp.MustCompile(`(^|\s)(#|--\w)`), "write only the path, without a comment or a flag"},
+	{regexp.MustCompile(`[,;:\s]\.*/[^/]|[,;]$|\d,\w*\d$`),
+		"name one folder at a time, or a range, as in /mnt/disk{1...4}"},
 }
 
 // Parse returns the paths that the texts stand for: /data{08...10} is /data08, /data09 and /data10, and [DISK]/data and
@@ -123,16 +126,18 @@ func path(name string) (string, error) {
 	}
 	name = storageTag.ReplaceAllString(usertext.Trim(name), "")
 	afterScheme, isURL := strings.CutPrefix(name, "file:")
+	if !isURL && strings.Contains(name, "://") {
+		return "", errors.New("write a path, or a URL that begins with file:///")
+	}
+	isEscaped := isURL && !strings.ContainsAny(name, "{}*$,\\\"")
 	for _, m := range misspellings {
-		if m.pattern.MatchString(afterScheme) {
-			return "", errors.New(m.advice)
+		if !isEscaped && m.pattern.MatchString(afterScheme) {
+			return "", fmt.Errorf("%s. A folder that really has this name is %s", m.advice, fileURL(afterScheme))
 		}
 	}
 	switch {
 	case name == "":
 		return "", errors.New("the path is empty")
-	case !isURL && strings.Contains(name, "://"):
-		return "", errors.New("write a path, or a URL that begins with file:///")
 	case !isURL:
 		return name, nil
 	}

@@ -25,7 +25,7 @@ func TestSpellingsAreUnderstood(t *testing.T) {
 		}
 	}
 	for _, text := range []string{".", "data", "../data", "/My Files/Smith, John", "/mnt/share$/a~b", "/srv/100%",
-		"/Volumes/Bob's disk [old]/日本", "/mnt/pci-0000:00:1f.2/data"} {
+		"/Photos [2020-2024]/$data", "/Volumes/Bob's disk [old]/日本", "/mnt/pci-0000:00:1f.2/data"} {
 		if dir, err := ParseOne(text); dir != text {
 			t.Errorf("%q: got %q and the error %v, want it unchanged", text, dir, err)
 		}
@@ -35,17 +35,21 @@ func TestSpellingsAreUnderstood(t *testing.T) {
 func TestMisspellingsAreRefusedWithTheRightOne(t *testing.T) {
 	for advice, texts := range map[string][]string{
 		"{1...4}": {"/d{1..4}", "/d{1,2}", "/d{a...d}", "/d{1…4}", "/d{1....4}", "/d{1...4", "/d{1 ... 4}", "/d[1-4]", "/d*",
-			"file:///d{1..4}", "/d{1...2}/{1..4}", "/d1,/d2", "/d1 /d2", "/d1:/d2"},
-		"whole path":         {"~/data", "~bob", "${hadoop.tmp.dir}/hdds", "$HOME/data", "/a/$USER", "$(pwd)", `%APPDATA%\x`},
-		"without quotes":     {`"/data"`, "'/data'", "“/data”"},
-		"[DISK]":             {"[NVME]/data", "[]/data"},
-		"file:///":           {"file://mnt/disk1", "file:data", "file:///a#b", "file:///100%", "hdfs://host/data"},
-		"this system":        {`C:\data`, `.\data`, "D:/data"},
-		"invisible":          {"/da\nta"},
-		"empty":              {"[DISK]", " "},
-		"must ascend":        {"/d{4...2}", "/d{1...200}"},
-		"limit of 10000":     {"/{1...99}/{1...99}/{1...99}/{1...99}/{1...99}"},
-		"one folder of this": {"/d{1...2}", "http://node/data"},
+			"file:///d{1..4}", "/d{1...2}/{1..4}", "/d1,/d2", "/d1 /d2", "/d1:/d2",
+			"/d1,", "d1,d2", "./d1 ./d2", "/d[12]", "/d?", "/d1...2", "/d(1...2)"},
+		"whole path": {"~/data", "~bob", "${hadoop.tmp.dir}/hdds", "$HOME/data", "/a/$USER", "$(pwd)", `%APPDATA%\x`,
+			"/data-$HOSTNAME", "/%USERNAME%/x", "`pwd`/x", "{{ dir }}"},
+		"without quotes":      {`"/data"`, "'/data'", "“/data”", "„/data“"},
+		"without a comment":   {"#", "/data # disk", "/data --address :9000"},
+		"is file:///%7Bid%7D": {"/{id}"},
+		"[DISK]":              {"[NVME]/data", "[]/data"},
+		"file:///":            {"file://mnt/disk1", "file:data", "file:///a#b", "file:///100%", "hdfs://host/data"},
+		"this system":         {`C:\data`, `.\data`, "D:/data", "D:data", `/my\ data`},
+		"invisible":           {"/da\nta", "/da\u200bta"},
+		"empty":               {"[DISK]", " "},
+		"must ascend":         {"/d{4...2}", "/d{1...200}"},
+		"limit of 10000":      {"/{1...99}/{1...99}/{1...99}/{1...99}/{1...99}"},
+		"one folder of this":  {"/d{1...2}", "http://node/data"},
 	} {
 		for _, text := range texts {
 			if dir, err := ParseOne(text); !strings.Contains(fmt.Sprint(err), advice) {
@@ -75,6 +79,13 @@ func TestNoSpellingStartsBesideAStoreWithALiteralName(t *testing.T) {
 		"~/hdds":              {"TOP/home/hdds"},
 		"${tmp.dir}/hdds":     {"TOP/hdds"},
 		`"TOP/data`:           {"TOP/data"},
+		"'TOP/data'":          {"TOP/data"},
+		"TOP/data\r":          {"TOP/data"},
+		"TOP/data ":           {"TOP/data"},
+		"\uFEFFTOP/data":      {"TOP/data"},
+		`.\data`:              {"./data"},
+		"TOP/m,TOP/other":     {"TOP/m"},
+		"${DIR}":              {"TOP/data"},
 		"TOP/a,TOP/b":         {"TOP/a TOP/b"},
 	} {
 		top := t.TempDir()
@@ -84,6 +95,9 @@ func TestNoSpellingStartsBesideAStoreWithALiteralName(t *testing.T) {
 		want, _ := filepath.Abs(literal)
 		for _, command := range append(corrections, literal) {
 			args := strings.Fields(strings.ReplaceAll(command, "TOP", top))
+			if command == literal {
+				args = []string{literal}
+			}
 			dirs, err := ParseForStore(args...)
 			step := regexp.MustCompile(`write (file:\S+) instead`).FindStringSubmatch(fmt.Sprint(err))
 			if step == nil {
@@ -102,10 +116,28 @@ func TestAMisspeltStoreDoesNotStopAnother(t *testing.T) {
 	create(t, "disk2/label")
 	create(t, "disk9/new")
 	create(t, "notes{1..4}/text")
+	create(t, "other copy/om/om.id")
 	for _, text := range []string{"disk{1...4}", "disk9", "other", "notes{1...4}"} {
 		if _, err := ParseForStore(text); err != nil {
 			t.Errorf("%s: got the error %v, want none", text, err)
 		}
+	}
+}
+
+func TestDatanodeDoesNotStartWithoutAMisspeltDisk(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, dir := range []string{"a", "[SSD]b"} {
+		create(t, dir+"/datanode.id")
+		if err := os.WriteFile(dir+"/datanode.id", []byte("id"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if dirs, err := ParseForStore("a", "b"); !strings.Contains(fmt.Sprint(err), "%5BSSD%5Db instead") {
+		t.Errorf("got %q and the error %v, want a refusal with a step", dirs, err)
+	}
+	create(t, "b/datanode.id") // the operator has copied the disk
+	if _, err := ParseForStore("a", "b"); err != nil {
+		t.Errorf("got the error %v, want none", err)
 	}
 }
 
@@ -132,8 +164,8 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%q: got %d folders: %.100q", text, len(dirs), dirs)
 		}
 		want, _ := filepath.Abs(text)
-		if got, err := ParseOne(urls([]string{text})); got != want {
-			t.Errorf("%s: got %q and the error %v, want %q", urls([]string{text}), got, err, want)
+		if got, err := ParseOne(fileURL(text)); got != want {
+			t.Errorf("%s: got %q and the error %v, want %q", fileURL(text), got, err, want)
 		}
 	})
 }

@@ -5,22 +5,23 @@ package datafolder
 
 import (
 	"fmt"
+	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 )
 
-// newFile is the file with which an operator confirms that a folder gets an empty store.
-const newFile = "new"
+const (
+	// newFile is the file with which an operator confirms that a folder gets an empty store.
+	newFile = "new"
+	// maxSearched is how many entries below a misspelt name are searched for data.
+	maxSearched = 200
+)
 
-// special matches the first character or word of a name that path does not take literally.
-var special = regexp.MustCompile(`[{*$%\[,;"“]|^[~'‘]|^\w+:`)
-
-// ParseForStore is Parse for all the folders in which a store is about to open or begin. If they have no data, it
-// fails if a misspelling of them has some.
+// ParseForStore is Parse for all the folders in which a store is about to open or begin. It fails if a misspelling of
+// them has the data that they lack.
 func ParseForStore(texts ...string) ([]string, error) {
 	dirs, err := Parse(texts...)
 	if err != nil || len(dirs) == 0 || machineURL.MatchString(dirs[0]) {
@@ -29,70 +30,108 @@ func ParseForStore(texts ...string) ([]string, error) {
 	return dirs, CheckBeside(dirs, misspellingsOf(dirs)...)
 }
 
-// CheckBeside returns an error if dirs would get an empty store, although one of the others has data. It looks into
-// dirs only in that case, because their disks may hang.
+// CheckBeside returns an error if dirs would get an empty store although one of the others has data, or if the others
+// have a disk of the datanode in dirs. It looks into dirs only then, because their disks may hang.
 func CheckBeside(dirs []string, others ...string) error {
 	others = slices.DeleteFunc(others, func(other string) bool { return !hasData(other) })
-	isMeant := func(dir string) bool { return hasData(dir) || exists(filepath.Join(dir, newFile)) }
-	if len(others) == 0 || slices.ContainsFunc(dirs, isMeant) {
+	if len(others) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s has no store, but %s has one, so nothing was started. To go on with that, write %s instead. "+
-		"To begin an empty store, create %[1]s, and an empty file %[4]q in it",
-		dirs[0], others[0], urls(others), newFile)
+	isMeant := func(dir string) bool { return hasData(dir) || exists(filepath.Join(dir, newFile)) }
+	empty := slices.DeleteFunc(slices.Clone(dirs), isMeant)
+	if len(empty) < len(dirs) { // the store is here, so a second one beside it does no harm
+		others = slices.DeleteFunc(others, func(other string) bool {
+			id := datanodeID(other)
+			return id == "" || !slices.ContainsFunc(dirs, func(dir string) bool { return datanodeID(dir) == id })
+		})
+	}
+	if len(empty) == 0 || len(others) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%q has no data, but %q has, so nothing was started. To go on with them, write %s. "+
+		"To begin without them, create an empty file %q in the first folder",
+		empty[0], others[0], step(others), newFile)
 }
 
-// misspellingsOf returns the paths to which a misspelling of dirs may have led. They begin in the working directory, as
-// ~/data does, or leave the path that all dirs share at a name such as disk{1..4}. They may not exist.
-func misspellingsOf(dirs []string) (paths []string) {
-	var names [][]string
+// misspellingsOf returns the folders with data to which a misspelling of dirs may have led. Such a path has a name that
+// Parse does not take literally: in the working directory, like ~/data, or on the way that dirs share, like disk{1..4}.
+func misspellingsOf(dirs []string) (found []string) {
+	here, _ := os.Getwd() // if this fails, no relative path has worked
+	parents := []string{here}
+	var stems []string // such as "disk" for /mnt/disk1
+	shared, _ := filepath.Abs(dirs[0])
 	for _, dir := range dirs {
 		absolute, _ := filepath.Abs(dir) // if this fails, so does the start
-		names = append(names, strings.Split(absolute, "/")[1:])
+		stems = append(stems, strings.TrimRight(filepath.Base(absolute), "0123456789"))
+		for shared != "/" && shared != "." && !strings.HasPrefix(absolute, shared+"/") {
+			shared = filepath.Dir(shared)
+		}
 	}
-	search := func(parent, meant string) {
+	for parents = append(parents, shared); shared != filepath.Dir(shared); parents = append(parents, shared) {
+		shared = filepath.Dir(shared)
+	}
+
+	for _, parent := range parents {
 		entries, _ := os.ReadDir(parent) // a store there would be out of reach too
 		for _, entry := range entries {
-			at := special.FindStringIndex(entry.Name())
-			if at == nil || !strings.HasPrefix(meant, entry.Name()[:at[0]]) {
+			if isLiteral(entry.Name()) && isLiteral(entry.Name()+"/data") {
 				continue
 			}
-			for _, own := range names {
-				for skipped := range len(own) + 1 {
-					paths = append(paths, filepath.Join(parent, entry.Name(), filepath.Join(own[skipped:]...)))
+			for _, name := range dataBelow(parent, entry.Name()) {
+				isIn := func(part string) bool { return strings.Contains(name, part) }
+				if slices.ContainsFunc(stems, isIn) || isIn("$") { // a variable can stand for any name
+					found = append(found, filepath.Join(parent, name))
 				}
 			}
 		}
 	}
-	if here, err := os.Getwd(); err == nil {
-		search(here, "")
-	}
-	parent := "/"
-	for i, name := range names[0] {
-		search(parent, name)
-		if slices.ContainsFunc(names, func(own []string) bool { return len(own) <= i+1 || own[i] != name }) {
-			break
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
+func isLiteral(text string) bool {
+	dir, _ := path(text) // "" after an error
+	return dir == text
+}
+
+// dataBelow returns the folders with data in and below the entry top of parent, relative to parent.
+func dataBelow(parent, top string) (names []string) {
+	searched := 0
+	_ = filepath.WalkDir(filepath.Join(parent, top), func(dir string, entry fs.DirEntry, err error) error {
+		searched++
+		switch {
+		case searched > maxSearched:
+			return fs.SkipAll
+		case err == nil && entry.IsDir() && hasData(dir):
+			names = append(names, strings.TrimPrefix(dir, parent))
+			return fs.SkipDir
 		}
-		parent = filepath.Join(parent, name)
-	}
-	slices.Sort(paths)
-	return slices.Compact(paths)
+		return nil
+	})
+	return names
 }
 
 // errDataUnderName returns the error for a text whose names, taken literally, are folders with data.
 func errDataUnderName(text string, names []string) error {
 	return fmt.Errorf("%q does not mean the folder with exactly that name, but data were stored there, so nothing was "+
-		"done. They may not be on the disks that you intended. To go on with them, write %s instead", text, urls(names))
+		"done. They may not be on the disks that you intended. To go on with them, write %s", text, step(names))
 }
 
-// urls returns the spelling of paths that no shell, setting or Parse changes.
-func urls(paths []string) string {
-	var list []string
+// step returns the end of the advice to write paths in a way that no shell, setting or Parse changes.
+func step(paths []string) string {
+	var urls []string
 	for _, p := range paths {
-		absolute, _ := filepath.Abs(p) // the caller has just looked into it
-		list = append(list, "file://"+strings.NewReplacer("%2F", "/", "+", "%20").Replace(url.QueryEscape(absolute)))
+		urls = append(urls, fileURL(p))
 	}
-	return strings.Join(list, " ")
+	if len(urls) > 1 {
+		return strings.Join(urls, " ") + " instead (in a setting, with commas between them)"
+	}
+	return urls[0] + " instead"
+}
+
+func fileURL(dir string) string {
+	absolute, _ := filepath.Abs(dir) // it is only for a message
+	return "file://" + strings.NewReplacer("%2F", "/", "+", "%20").Replace(url.QueryEscape(absolute))
 }
 
 // hasData reports whether dir belongs to a store, an om, a datanode or a backup.
@@ -104,4 +143,10 @@ func hasData(dir string) bool {
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
+}
+
+// datanodeID returns the id that all disks of a separate datanode share, or "".
+func datanodeID(dir string) string {
+	id, _ := os.ReadFile(filepath.Join(dir, "datanode.id"))
+	return string(id)
 }

@@ -7,9 +7,12 @@ package usertext
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/dustin/go-humanize"
 	"golang.org/x/term"
@@ -38,8 +41,24 @@ func Decode(content []byte) []byte {
 	return text
 }
 
-// ReadFile returns the text of a file. It fails if that has more than limit bytes.
+// ReadFile returns the text of a file. It fails if that has more than limit bytes, or is in another encoding.
 func ReadFile(path string, limit int64) ([]byte, error) {
+	text, err := ReadCommented(path, limit)
+	if err == nil && !IsText(string(text)) {
+		return nil, fmt.Errorf("%s: %w", path, ErrEncoding)
+	}
+	return text, err
+}
+
+// ErrEncoding is the error for what fails IsText.
+var ErrEncoding = errors.New("the text is not UTF-8: save it with that encoding")
+
+// IsText reports whether decoded content is UTF-8. JSON's decoder would replace other bytes silently, which changes a
+// password or the prefix of a Deny. UTF-16 without its mark has zeros.
+func IsText(text string) bool { return utf8.ValidString(text) && !strings.Contains(text, "\x00") }
+
+// ReadCommented is ReadFile for a format whose comments may be in any encoding. Its parser checks the rest.
+func ReadCommented(path string, limit int64) ([]byte, error) {
 	return read(path, limit, func(file io.Reader) io.Reader { return NewReader(file) })
 }
 

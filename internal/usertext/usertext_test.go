@@ -3,6 +3,7 @@ package usertext_test
 import (
 	"bytes"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -26,7 +27,7 @@ func save(t *testing.T, content []byte) string {
 }
 
 func TestSecretsAreTheSameHoweverTheyAreSaved(t *testing.T) {
-	for _, secret := range []string{"correct-horse-42", `two words "é" 日本 😀 $x ${y} %25 #\`} {
+	for _, secret := range []string{"$ECRET123", `"a"b"`, "\U0001F469\u200d\U0001F4BB pass", `two words "é" 日本 😀 $x ${y} %25 #\`} {
 		for name, content := range testenv.AsSaved(t, secret) {
 			if got, err := usertext.ReadSecretFile(save(t, content)); got != secret {
 				t.Errorf("a file in %s: got %q and the error %v, want %q", name, got, err, secret)
@@ -43,7 +44,7 @@ func TestSecretsAreTheSameHoweverTheyAreSaved(t *testing.T) {
 			}
 		}
 		// "$(cat FILE)" removes only the line feed.
-		if got, err := usertext.Secret("\uFEFF " + secret + "\u00a0\r"); got != secret {
+		if got, err := usertext.Secret("\uFEFF " + secret + "\u00a0\u200b\r"); got != secret {
 			t.Errorf("a variable: got %q and the error %v, want %q", got, err, secret)
 		}
 	}
@@ -56,6 +57,10 @@ func TestSecretsThatWouldNotWorkElsewhereAreRefused(t *testing.T) {
 		"horse\tbattery":                 "control character",
 		"horse\x1b[D":                    "control character",
 		"horse\rbattery":                 "more than one line",
+		"$MY_horse":                      "${...}",
+		"$(cat horse)":                   "${...}",
+		`"horse"`:                        "in quotes",
+		"horse\u200bbattery":             "control character",
 		"${horse}":                       "${...}",
 		"a${env.horse}b":                 "${...}",
 		strings.Repeat("horse", 100_000): "limit of 64 KiB",
@@ -67,6 +72,9 @@ func TestSecretsThatWouldNotWorkElsewhereAreRefused(t *testing.T) {
 				t.Errorf("%.20q: got the error %v, want one with %q and without the secret", content, err, cause)
 			}
 		}
+	}
+	if got, err := usertext.ReadNewSecret(strings.NewReader("# a comment\nhorse\n"), io.Discard, "secret"); err == nil {
+		t.Errorf("two lines: got %q, want an error", got)
 	}
 	_, err := usertext.ReadSecrets(strings.NewReader("alice\n"), io.Discard, "user", "secret")
 	if want := "the secret in line 2"; !strings.Contains(fmt.Sprint(err), want) {
@@ -80,6 +88,7 @@ func TestXMLObeysItsDeclaration(t *testing.T) {
 		"Latin-1":           []byte(declare("ISO-8859-1") + "<a>caf\xe9</a>"),
 		"Windows":           []byte(declare("windows-1252") + "<a>caf\xe9</a>"),
 		"a string of .NET":  []byte(declare("utf-16") + "<a>café</a>"),
+		"an editor's ASCII": []byte(declare("US-ASCII") + "<a>café</a>"),
 		"UTF-8 and no dash": []byte(declare("utf8") + "<a>café</a>"),
 	}
 	for _, declaration := range []string{"", declare("UTF-8"), declare("UTF-16")} {
@@ -122,10 +131,24 @@ func TestLimitCountsTheTextAndALargeFileIsNotLoaded(t *testing.T) {
 		t.Errorf("the refusal has taken %d bytes, want less than 1 MiB", taken)
 	}
 	_, endlessErr := usertext.ReadFile("/dev/zero", 1024)
-	_, oneMoreErr := usertext.ReadFile(save(t, make([]byte, 1025)), 1024)
+	_, oneMoreErr := usertext.ReadFile(save(t, bytes.Repeat([]byte("x"), 1025)), 1024)
 	for _, err := range []error{hugeErr, endlessErr, oneMoreErr} {
 		if !strings.Contains(fmt.Sprint(err), "larger than the limit of 1") {
 			t.Errorf("got the error %v, want one that names the limit", err)
+		}
+	}
+}
+
+func TestOtherEncodingsAreRefusedExceptInComments(t *testing.T) {
+	for _, content := range []string{"B\xfcro/*", "{\x00}\x00"} {
+		path := save(t, []byte(content))
+		_, textErr := usertext.ReadFile(path, 100)
+		_, xmlErr := usertext.ReadXML(path, 100)
+		if !errors.Is(textErr, usertext.ErrEncoding) || !errors.Is(xmlErr, usertext.ErrEncoding) {
+			t.Errorf("%q: got the errors %v and %v, want %v", content, textErr, xmlErr, usertext.ErrEncoding)
+		}
+		if got, err := usertext.ReadCommented(path, 100); string(got) != content {
+			t.Errorf("%q: got %q and the error %v, want it unchanged", content, got, err)
 		}
 	}
 }

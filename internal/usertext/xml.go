@@ -1,7 +1,6 @@
 package usertext
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 
@@ -10,6 +9,8 @@ import (
 
 // declaredEncoding matches an XML declaration up to the end of the name of its encoding.
 var declaredEncoding = regexp.MustCompile(`^(\s*<\?xml\s[^>]*?encoding\s*=\s*["'])([^"'>]*)`)
+
+var readAsUTF8 = regexp.MustCompile(`(?i)^UTF|ASCII$`)
 
 // ReadXML is ReadFile with DecodeXML.
 func ReadXML(path string, limit int64) ([]byte, error) {
@@ -29,7 +30,7 @@ func ReadXML(path string, limit int64) ([]byte, error) {
 func DecodeXML(content []byte) ([]byte, error) {
 	// A file with a mark does not match. One that matches cannot be UTF-16, although .NET often declares that.
 	declared := declaredEncoding.FindSubmatch(content)
-	if declared != nil && !bytes.HasPrefix(bytes.ToUpper(declared[2]), []byte("UTF")) {
+	if declared != nil && !readAsUTF8.Match(declared[2]) {
 		encoding, err := htmlindex.Get(string(declared[2]))
 		if err != nil {
 			return nil, fmt.Errorf("it declares the unknown encoding %.64q: save it as UTF-8", declared[2])
@@ -38,5 +39,9 @@ func DecodeXML(content []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return declaredEncoding.ReplaceAll(Decode(content), []byte("${1}UTF-8")), nil
+	text := Decode(content)
+	if !IsText(string(text)) {
+		return nil, ErrEncoding
+	}
+	return declaredEncoding.ReplaceAll(text, []byte("${1}UTF-8")), nil
 }

@@ -61,7 +61,7 @@ func (r *Racks) refresh() error {
 	if err != nil || info.ModTime().Equal(r.modTime) {
 		return err
 	}
-	text, err := usertext.ReadFile(r.path, usertext.MaxFile)
+	text, err := usertext.ReadCommented(r.path, usertext.MaxFile)
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // The proof is stored, so it is slow to compute, and too short to confirm the guess of a good password.
@@ -23,26 +26,32 @@ const (
 type rootCredentials struct {
 	name, password string
 
-	proofs sync.Map // by salt
+	proofs sync.Map // by password and salt
 }
 
-func (r *rootCredentials) proofFor(u *Identity) string { return r.proof(u.ID) }
+func (r *rootCredentials) proofFor(u *Identity) string { return r.proof(r.password, u.ID) }
+
+// isNameOf ignores the byte order mark, which some stored names have from their file.
+func (r *rootCredentials) isNameOf(u *Identity) bool {
+	return strings.TrimPrefix(u.Name, usertext.Mark) == r.name
+}
 
 // passwordHashFor computes the hash by which the store's history of root passwords knows r's password. The salt is the
 // time at which the history was created.
 func (r *rootCredentials) passwordHashFor(history Mark) string {
 	salt := history.Time.UTC().Format(time.RFC3339Nano)
-	return r.proof(salt)
+	return r.proof(r.password, salt)
 }
 
 // proof returns a hash that shows whether the password has changed. It is slow to compute, and therefore cached.
-func (r *rootCredentials) proof(salt string) string {
-	cached, _ := r.proofs.Load(salt)
+func (r *rootCredentials) proof(password, salt string) string {
+	inputs := [2]string{password, salt}
+	cached, _ := r.proofs.Load(inputs)
 	proof, ok := cached.(string)
 	if !ok {
-		key, _ := pbkdf2.Key(sha256.New, r.password, []byte(salt), rootProofRounds, sha256.Size) // the length is valid
+		key, _ := pbkdf2.Key(sha256.New, password, []byte(salt), rootProofRounds, sha256.Size) // the length is valid
 		proof = hex.EncodeToString(key[:rootProofBytes])
-		r.proofs.Store(salt, proof)
+		r.proofs.Store(inputs, proof)
 	}
 	return proof
 }
@@ -52,7 +61,8 @@ func (r *rootCredentials) passwordChangedSince(i *Identity) bool {
 	if r == nil || i.RootProof == "" {
 		return false
 	}
-	return i.RootProof != r.proofFor(i)
+	// Some proofs were made with the byte order mark of the password's file.
+	return i.RootProof != r.proofFor(i) && i.RootProof != r.proof(usertext.Mark+r.password, i.ID)
 }
 
 // revokeKeysOfFormerRoot makes the access keys that root has created stop working once root has a new name or password.
@@ -64,7 +74,7 @@ func (r *rootCredentials) revokeKeysOfFormerRoot(user *Identity) {
 	if !user.OfRoot {
 		return
 	}
-	if rootWasRenamed := user.Name != r.name; rootWasRenamed {
+	if rootWasRenamed := !r.isNameOf(user); rootWasRenamed {
 		user.Disabled = true
 		return
 	}
@@ -91,7 +101,7 @@ func (r *rootCredentials) updateTieToRoot(user *Identity) {
 		return
 	}
 	switch {
-	case user.Kind == User && user.Name == r.name:
+	case user.Kind == User && r.isNameOf(user):
 		user.OfRoot = true
 		user.RootProof = r.proofFor(user) // a hash of the root password, so that changing the password ends the keys
 	case user.OfRoot && !user.Disabled:

@@ -41,7 +41,7 @@ func LoadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 }
 
 func readPEM(file string) ([]byte, error) {
-	text, err := usertext.ReadFile(file, usertext.MaxFile)
+	text, err := usertext.ReadCommented(file, usertext.MaxFile)
 	// A chain that was joined from files has the mark of each, and package pem would skip the block after one.
 	return bytes.ReplaceAll(text, []byte(usertext.Mark), []byte("\n")), err
 }

@@ -59,7 +59,7 @@ func ParseKeyring(text []byte) (*Keyring, error) {
 		if err != nil {
 			return nil, err
 		}
-		ring.add(id, key)
+		ring.add(nameOfKey(id), key)
 	}
 
 	if len(ring.ids) == 0 {
@@ -216,8 +216,12 @@ func (k *Keyring) unwrap(kind, id, encryptionContext string, wrapped []byte) (ke
 // kmsARNPrefix turns the id of a key into an ARN in MinIO's form.
 const kmsARNPrefix = "arn:aws:kms:"
 
-// nameOfKey returns the name in the id of a key. Stored ids may have the byte order mark of the file with their key.
-func nameOfKey(id string) string { return usertext.Trim(strings.TrimPrefix(id, kmsARNPrefix)) }
+// nameOfKey returns the name in the id of a key. Stored ids may have what stood before the name in the file with
+// their key: a byte order mark, or the name of the variable from which the line was copied.
+func nameOfKey(id string) string {
+	name := usertext.Trim(strings.TrimPrefix(id, kmsARNPrefix))
+	return strings.TrimPrefix(strings.TrimPrefix(name, "MINIO_KMS_SECRET_KEY="), "OZONE_SSE_KEYS=")
+}
 
 // kmsKey returns the first key with the name in an id of aws:kms, which MinIO also writes as an ARN. It is nil if
 // there is none.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 func line(id string, b byte) string {
@@ -16,6 +18,18 @@ func line(id string, b byte) string {
 }
 
 // After a rotation, old objects can still be read.
+func TestKeyIsTheSameHoweverItIsSaved(t *testing.T) {
+	line := "my-key:" + strings.Repeat("k", 43) + "="
+	files := testenv.AsSaved(t, line)
+	files["a copied variable"] = []byte("MINIO_KMS_SECRET_KEY=" + line)
+	files["a pasted line"] = []byte("\u200b" + line)
+	for name, content := range files {
+		if ring, err := ParseKeyring(content); err != nil || ring.String() != "[my-key]" {
+			t.Errorf("%s: got the keys %v and the error %v, want my-key", name, ring, err)
+		}
+	}
+}
+
 func TestRotation(t *testing.T) {
 	old, err := ParseKeyring([]byte("# keys\n\n" + line("k1", 'a')))
 	if err != nil {

@@ -1,14 +1,12 @@
 package api
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
 	"path"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/strayfile"
 	"github.com/mini-ozone/mini-ozone/internal/usertext"
@@ -52,16 +50,14 @@ func ReadExport(zipped []byte) (Export, error) {
 		}
 		text, err := usertext.DecodeXML(entries[entry]) // JSON has no declaration
 		switch {
-		case err != nil:
-			return Export{}, invalidFile(entry, err)
 		case folder == "" || (!isOfUsers && !isBucketFile(file)):
 			return Export{}, fmt.Errorf("%.200q is not a file of an export, such as iam-assets/users.json or "+
 				"BUCKET/policy.json: rename or remove it", entry)
 		case outer != firstOuter || isOfUsers != export.HasUsers || export.Files[name] != nil:
 			return Export{}, fmt.Errorf("%.200q and %.200q are of different exports: zip each on its own",
 				firstEntry, entry)
-		case !utf8.Valid(text) || bytes.Contains(text, []byte{0}): // JSON's decoder would change a password silently
-			return Export{}, fmt.Errorf("%.200q is not UTF-8: save it with that encoding", entry)
+		case err != nil:
+			return Export{}, invalidFile(entry, err)
 		}
 		export.Files[name] = text
 		delete(entries, entry) // or the export would be in memory twice

@@ -24,8 +24,8 @@ The new password then opens all restore points. Stop the store first, or restart
 
 The data are not encrypted again. If an attacker has had the old password, begin a new backup.
 
-Spaces around a password do not count. If a backup has a password with such spaces, in UTF-16
-or with ${...}, --old-file opens it with the very bytes of the first line of a file.
+Spaces around a password do not count. If a backup has a password with such spaces, in quotes,
+in UTF-16 or with ${...}, --old-file opens it with the very bytes of a file's first line.
 
   ozone backup password /mnt/usb/store1 < new-password.txt
   ozone backup password /mnt/usb/store1 --old-file password.txt < password.txt`,
@@ -34,6 +34,11 @@ or with ${...}, --old-file opens it with the very bytes of the first line of a f
 			settings, err := s.OutgoingConfig() // includes the CAs to trust if the repository is in another store
 			if err != nil {
 				return err
+			}
+			if oldFile != "" { // the variable may have the very text that is no longer a valid password
+				if err := settings.Set("mini.backup.password", "", "--old-file"); err != nil {
+					return err
+				}
 			}
 			cfg, err := backup.FromConf(settings)
 			if err != nil {

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -71,12 +69,8 @@ func readAccepted(path string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := string(content)
-	if !utf8.ValidString(text) || strings.Contains(text, "\x00") {
-		return nil, fmt.Errorf("%s is not UTF-8: save it with that encoding", path)
-	}
 	var lines []string
-	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+	for line := range strings.FieldsFuncSeq(string(content), func(r rune) bool { return r == '\n' || r == '\r' }) {
 		lines = append(lines, line, usertext.Trim(line))
 	}
 	return slices.Compact(lines), nil

@@ -2,6 +2,7 @@ package server
 
 import (
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -33,6 +34,11 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 	var err error
 	var overridden []string
 	if len(args) == 0 {
+		if slices.ContainsFunc(volumes, filepath.IsAbs) && slices.ContainsFunc(volumes, isRelative) {
+			return nil, cli.Usagef("%s=%s has absolute and relative folders, because spaces separate them: remove "+
+				"comments, write a space in a name as in file:///My%%20Disk, and make each folder absolute",
+				variable, env.get(variable))
+		}
 		if args, err = orImageDir(volumes); err != nil {
 			return nil, err
 		}
@@ -59,6 +65,9 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 	}
 	return dirs, nil
 }
+
+// isRelative reports whether a folder has neither a slash at its start, nor a tag or a scheme.
+func isRelative(dir string) bool { return !filepath.IsAbs(dir) && !strings.ContainsAny(dir, "[:") }
 
 // isCluster reports whether the folders are given by the URLs of their machines.
 func isCluster(dirs []string) bool {

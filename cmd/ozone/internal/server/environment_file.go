@@ -40,15 +40,15 @@ func parseEnvironmentFile(text string) (map[string]string, error) {
 func parseAssignment(line string) (name, value string, _ error) {
 	match := assignment.FindStringSubmatch(line)
 	switch {
-	case !utf8.ValidString(line) || strings.Contains(line, "\x00"):
-		return "", "", errors.New("the text is not UTF-8: save the file with that encoding")
+	case !usertext.IsText(line):
+		return "", "", usertext.ErrEncoding
 	case strings.ContainsFunc(line, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }):
 		return "", "", errors.New("there is a control character, such as a carriage return without a line feed")
-	case match == nil:
+	case match == nil || match[1] == "Environment": // a line of a systemd unit
 		return "", "", errors.New("want NAME=value")
 	}
 	name, value = match[1], match[2]
-	if inner := unquote(value); inner != value && !strings.Contains(inner, value[:1]) {
+	if inner := usertext.Unquote(value); inner != value {
 		return name, inner, nil
 	}
 	first, _ := utf8.DecodeRuneInString(value)
@@ -57,17 +57,4 @@ func parseAssignment(line string) (name, value string, _ error) {
 			"does not contain; put comments and other variables on lines of their own", name)
 	}
 	return name, value, nil
-}
-
-// unquote removes a pair of quotes around s.
-func unquote(s string) string {
-	if len(s) < 2 {
-		return s
-	}
-	last := len(s) - 1
-	beginsWithQuote := s[0] == '"' || s[0] == '\''
-	if beginsWithQuote && s[last] == s[0] {
-		return s[1:last]
-	}
-	return s
 }

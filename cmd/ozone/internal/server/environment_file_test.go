@@ -44,6 +44,7 @@ MINIO_OPTS=--address :9000 --x=é#y`
 
 func TestMalformedLineIsRefusedWithItsNumber(t *testing.T) {
 	for _, line := range []string{"A: horse", "- A=horse", "set A=horse", `$env:A="horse"`, "horse", "=horse", "[Service]",
+		"Environment=A=horse",
 		`A="horse`, `A="horse" # why`, "A=horse # why", `A="horse" "b"`, "A=“horse”", "export A=horse MINIO_B=c",
 		`A=horse \`, "A=horse\xe9", "A\x00=\x00horse", "A=horse\rB=c", "# comment\rA=horse"} {
 		_, err := newEnvironment([]string{"MINIO_CONFIG_ENV_FILE=" + saveFile(t, []byte("B=1\n\n"+line+"\n"))})
@@ -73,6 +74,14 @@ func TestVolumesOfTheFileStartNoStoreBesideAnother(t *testing.T) {
 		"MINIO_CONFIG_ENV_FILE="+saveFile(t, []byte("\uFEFFMINIO_VOLUMES="+top+"/disk{1...4}")))
 	if dirs, err := dataDirs(env, nil); !strings.Contains(fmt.Sprint(err), "write file://"+top+"/old instead") {
 		t.Errorf("got %q and the error %v, want a refusal that names the old folder", dirs, err)
+	}
+}
+
+func TestVolumesAreNotSplitInsideAName(t *testing.T) {
+	for _, volumes := range []string{"/My Disk/data", "/data # disk", "/d1, /d2"} {
+		if dirs, err := dataDirs(testEnvironment(t, "MINIO_VOLUMES="+volumes), nil); err == nil {
+			t.Errorf("%s: got %q, want an error", volumes, dirs)
+		}
 	}
 }
 
