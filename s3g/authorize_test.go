@@ -613,6 +613,13 @@ func TestBucketPolicies(t *testing.T) {
 	w.denied("", "GET /bucket/k", "")
 	w.fails("alice", "PUT /bucket?policy", "{", 400, "MalformedPolicy")
 	w.fails("alice", "PUT /bucket?policy", jsonPolicy("Allow", `{"AWS":"unknown"}`, `"s3:GetObject"`, ""), 400, "MalformedPolicy")
+	denyBelow := func(folder string) string {
+		return `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
+			`"Resource":"arn:aws:s3:::bucket/` + folder + `/*"}}`
+	}
+	w.fails("alice", "PUT /bucket?policy", denyBelow("B\xfcro"), 400, "MalformedPolicy")
+	w.fails("alice", "GET /bucket?policy", "", 404, "NoSuchBucketPolicy")
+	w.ok("alice", "PUT /bucket?policy", denyBelow("Büro"))
 	w.fails("alice", "PUT /missing-bucket?policy", "{", 404, "NoSuchBucket")
 }
 

@@ -2,6 +2,7 @@ package buckets
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -26,7 +27,7 @@ func (s *Service) PutBucketPolicy(w http.ResponseWriter, r *request.Request, on 
 	doc = bytes.TrimLeft(doc, " \t\r\n") // AWS refuses white space here, but programs for MinIO send it
 	policy, err := authz.Parse(doc, r.Bucket)
 	if err == nil {
-		err = policy.CheckDenials()
+		err = cmp.Or(authz.CheckEncoding(doc), policy.CheckDenials())
 	}
 	if err != nil {
 		return malformedPolicy(err)

@@ -81,6 +81,9 @@ func readMinIO(document []byte) (*minioPolicy, error) {
 // FromMinIO checks an identity policy in MinIO's language, and returns the text to store. The lists in that text are
 // sorted, because MinIO writes them in any order. The error is a *Malformed.
 func FromMinIO(document []byte) (string, error) {
+	if err := CheckEncoding(document); err != nil {
+		return "", err
+	}
 	p, err := readMinIO(document)
 	if err != nil {
 		return "", err

@@ -78,6 +78,7 @@ func TestUnclearPoliciesAreRefused(t *testing.T) {
 		old, unclear string
 	}{
 		"number as Id":           {ofBucket, `"id"`, `1`},
+		"not UTF-8":              {ofMinIO, `"id"`, "\"\xfc\""},
 		"number as Sid":          {ofBucket, `"sid"`, `1`},
 		"list of conditions":     {ofBucket, condition, "[" + condition + "]"},
 		"operator without key":   {ofBucket, condition, `{"Bool":"true"}`},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 )
@@ -43,6 +44,15 @@ func Parse(text []byte, bucket string) (*Policy, error) {
 func CheckSize(bytes int) error {
 	if bytes > MaxPolicy {
 		return malformed("Normalized policy document exceeds the maximum allowed size of %d bytes.", MaxPolicy)
+	}
+	return nil
+}
+
+// CheckEncoding returns a *Malformed if a new policy is not UTF-8. Decoding would change its names, and so a Deny would
+// miss its objects. Parse does not check this, because the other statements of a stored policy must stay in effect.
+func CheckEncoding(text []byte) error {
+	if !utf8.Valid(text) {
+		return malformed("This policy contains invalid Json: the text is not UTF-8")
 	}
 	return nil
 }
