@@ -118,6 +118,7 @@ func TestArchivesThatAreRefused(t *testing.T) {
 		{"twice", []string{users, "{}", users, "{}"}},
 		{"is not UTF-8", []string{users, "{\"zo\xeb\":{}}"}},
 		{"is not UTF-8", []string{users, "{\x00}\x00"}},
+		{`no "secretKey": json: unknown field "secret_key"`, []string{users, `{"ann":{"secret_key":"password"}}`}},
 		{"mc admin cluster bucket import", []string{"b/quota.json", "{}"}},
 	} {
 		if _, err := ReadIAM(zipOf(t, row.pairs...)); err == nil || !strings.Contains(err.Error(), row.want) {

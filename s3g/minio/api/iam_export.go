@@ -56,6 +56,21 @@ type User struct {
 	Status    string `json:"status"`
 }
 
+// UnmarshalJSON implements json.Unmarshaler. A user may lack a secret, but then an unknown field is refused, because it
+// is likely the secret under a misspelled name.
+func (u *User) UnmarshalJSON(text []byte) error {
+	type plain User // without this method
+	if err := json.Unmarshal(text, (*plain)(u)); err != nil || u.SecretKey != "" {
+		return err
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(new(struct{ SecretKey, Status, Policy string })); err != nil { // MinIO's fields
+		return fmt.Errorf(`a user has no "secretKey": %w`, err)
+	}
+	return nil
+}
+
 // Group is a group of users.
 type Group struct {
 	Version   int       `json:"version"`
