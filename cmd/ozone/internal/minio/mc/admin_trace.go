@@ -64,7 +64,7 @@ func (s *session) newTraceCommand() *cobra.Command {
 				if err := json.Unmarshal(text, &r); err != nil {
 					return fmt.Errorf("the store has ended the stream: %w", err)
 				}
-				if path != "" && !wildcards(path).MatchString(strings.TrimPrefix(r.Path, "/")) {
+				if path != "" && !wildcards(path)(strings.TrimPrefix(r.Path, "/")) {
 					continue
 				}
 				if err := s.print(document{"trace": text}, "%s", r.format(verbose)); err != nil {

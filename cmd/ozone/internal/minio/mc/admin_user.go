@@ -3,14 +3,18 @@ package mc
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
@@ -18,7 +22,7 @@ func (s *session) newUserCommand() *cobra.Command {
 	add := s.adminCommand("add ALIAS [ACCESSKEY [SECRETKEY]]",
 		"Create a user, or change the secret key; without one in the arguments it is read from standard input",
 		func(ctx context.Context, a *adminAPI, args []string) error {
-			name, secret, err := s.keys(args) // args holds what follows ALIAS
+			name, secret, err := s.newKeys(args) // args holds what follows ALIAS
 			if err != nil {
 				return err
 			}
@@ -40,6 +44,26 @@ func (s *session) newUserCommand() *cobra.Command {
 	return group("user", "Manage users", add, s.newStatusCommand("user", "enable", "enabled"),
 		s.newStatusCommand("user", "disable", "disabled"), remove, s.newUserListCommand(), s.newUserInfoCommand(),
 		group("svcacct", "Manage the access keys of users", s.newKeyCommands("add")...))
+}
+
+// newKeys is keys for a user whose secret key is being chosen. A terminal asks for that twice.
+func (s *session) newKeys(args []string) (accessKey, secretKey string, err error) {
+	if in, isFile := s.in.(*os.File); isFile && term.IsTerminal(int(in.Fd())) && len(args) < 2 {
+		if len(args) == 0 {
+			if args, err = usertext.ReadSecrets(in, s.errs, "access key"); err != nil {
+				return "", "", err
+			}
+		}
+		if secretKey, err = usertext.ReadNewSecret(in, s.errs, "secret key"); err != nil {
+			return "", "", err
+		}
+		args = []string{args[0], secretKey}
+	}
+	accessKey, secretKey, err = s.keys(args)
+	if err == nil && secretKey == "" { // as after an unset variable; the store would not set a secret
+		err = errors.New("the secret key is empty: write one, or leave the argument out to be asked")
+	}
+	return accessKey, secretKey, err
 }
 
 // newStatusCommand returns a command that enables or disables a user or a group. kind is "user" or "group", and verb is

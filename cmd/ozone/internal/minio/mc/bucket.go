@@ -1,7 +1,6 @@
 package mc
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,12 +11,9 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/cors"
 	"github.com/minio/minio-go/v7/pkg/sse"
 	"github.com/minio/minio-go/v7/pkg/tags"
 	"github.com/spf13/cobra"
-
-	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 func (s *session) newMakeBucketCommand() *cobra.Command {
@@ -138,7 +134,7 @@ func (s *session) newTagCommand() *cobra.Command {
 	set := s.settingCommand("set ALIAS/BUCKET[/KEY] KEY1=VALUE1&KEY2=VALUE2", "Replace the tags",
 		func(ctx context.Context, t target, args []string) error {
 			isObject := t.key != ""
-			wanted, err := tags.Parse(args[0], isObject)
+			wanted, err := parseTags(args[0], isObject)
 			if err != nil {
 				return err
 			}
@@ -223,16 +219,9 @@ func (s *session) newEncryptCommand() *cobra.Command {
 func (s *session) newCORSCommand() *cobra.Command {
 	set := s.settingCommand("set ALIAS/BUCKET FILE", "Set the rules, which are in XML",
 		func(ctx context.Context, t target, args []string) error {
-			content, err := usertext.ReadXML(args[0], maxCORS)
+			c, err := readCORS(args[0])
 			if err != nil {
 				return err
-			}
-			if len(bytes.TrimSpace(content)) == 0 {
-				return fmt.Errorf(`%s is empty; "mc cors remove" removes the rules`, args[0])
-			}
-			c, err := cors.ParseBucketCorsConfig(bytes.NewReader(content))
-			if err != nil {
-				return fmt.Errorf("%s must be XML, as \"mc cors set --help\" shows it: %w", args[0], err)
 			}
 			err = t.SetBucketCors(ctx, t.bucket, c)
 			return s.printIfOK(err, "Set bucket CORS config successfully.\n")

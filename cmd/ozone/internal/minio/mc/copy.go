@@ -5,30 +5,31 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"path"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/tags"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
 // putOptions are the flags for new objects.
-type putOptions struct{ attributes, tags, storageClass string }
+type putOptions struct {
+	attributes, tags []string
+	storageClass     string
+}
 
 func (o *putOptions) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&o.attributes, "attr", "", "`metadata` of the objects: Name1=value1;Name2=\"a;b\"")
-	f.StringVar(&o.tags, "tags", "", "`tags` of the objects: key1=value1&key2=value2")
+	f.StringArrayVar(&o.attributes, "attr", nil, "`metadata` of the objects: Name1=value1;Name2=\"a;b\"")
+	f.StringArrayVar(&o.tags, "tags", nil, "`tags` of the objects: key1=value1&key2=value2")
 	f.StringVar(&o.storageClass, "storage-class", "", "storage `class` of the objects")
 }
 
 // parse turns the flags into the options of an upload. --attr has the form "Cache-Control=no-cache;color=red".
 func (o *putOptions) parse() (minio.PutObjectOptions, error) {
 	p := minio.PutObjectOptions{StorageClass: o.storageClass, UserMetadata: map[string]string{}}
-	attributes, err := parseAttributes(o.attributes)
+	attributes, err := parseAttributes(o.attributes...)
 	if err != nil {
 		return p, fmt.Errorf("--attr: %w", err)
 	}
@@ -37,54 +38,16 @@ func (o *putOptions) parse() (minio.PutObjectOptions, error) {
 			p.UserMetadata[name] = value
 		}
 	}
-	if o.tags == "" {
+	if len(o.tags) == 0 {
 		return p, nil
 	}
 	const isObject = true
-	set, err := tags.Parse(o.tags, isObject)
+	set, err := parseTags(strings.Join(o.tags, "&"), isObject)
 	if err != nil {
 		return p, fmt.Errorf("--tags has the form key1=value1&key2=value2, without quotes in it: %w", err)
 	}
 	p.UserTags = set.ToMap()
 	return p, nil
-}
-
-// parseAttributes reads Name1=value1;Name2=value2. As in MinIO's client, single or double quotes around any part make
-// it literal, and are dropped. The names become canonical, as in Cache-Control.
-func parseAttributes(text string) (map[string]string, error) {
-	attributes := map[string]string{}
-	var name string
-	var part []byte // the name up to its "=", and then the value
-	var quote byte  // the one that is open
-	for _, char := range []byte(text + ";") {
-		switch {
-		case quote != 0 && char == quote:
-			quote = 0
-		case quote != 0:
-			part = append(part, char)
-		case char == '"' || char == '\'':
-			quote = char
-		case char == '=' && name == "":
-			if name = strings.TrimSpace(string(part)); name == "" {
-				return nil, errors.New("a name is missing before =")
-			}
-			part = nil
-		case char == ';' && name != "":
-			attributes[http.CanonicalHeaderKey(name)] = string(part)
-			name = ""
-			part = nil
-		case char == ';':
-			if rest := strings.TrimSpace(string(part)); rest != "" {
-				return nil, fmt.Errorf("%q is not Name=value; put a value with a semicolon in quotes", rest)
-			}
-		default:
-			part = append(part, char)
-		}
-	}
-	if quote != 0 {
-		return nil, fmt.Errorf(`a %c is not closed; put it into the other kind of quotes, as in Name="O'Brien"`, quote)
-	}
-	return attributes, nil
 }
 
 // headers are the standard headers of objects.

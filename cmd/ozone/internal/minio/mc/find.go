@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/minio/minio-go/v7"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
@@ -65,8 +65,8 @@ func timeAgo(now time.Time, age string) (time.Time, error) {
 func (q *filter) matcher(now time.Time) (func(name string, e entry) bool, error) {
 	before, olderErr := timeAgo(now, q.older)
 	after, newerErr := timeAgo(now, q.newer)
-	above, largerErr := humanize.ParseBytes(cmp.Or(q.larger, "0"))
-	below, smallerErr := humanize.ParseBytes(cmp.Or(q.smaller, "0"))
+	above, largerErr := parseSize(cmp.Or(q.larger, "0"))
+	below, smallerErr := parseSize(cmp.Or(q.smaller, "0"))
 	if err := cmp.Or(olderErr, newerErr, largerErr, smallerErr); err != nil {
 		return nil, err
 	}
@@ -77,16 +77,16 @@ func (q *filter) matcher(now time.Time) (func(name string, e entry) bool, error)
 	if err != nil {
 		return nil, fmt.Errorf("--regex: %w", err)
 	}
-	pathPattern := wildcards(q.path)
+	matchesPath := wildcards(q.path)
 	excluded := wildcards(q.exclude...)
 	return func(name string, e entry) bool {
-		matches, _ := path.Match(q.name, path.Base(name)) // the pattern is valid
+		matches, _ := path.Match(norm.NFC.String(q.name), norm.NFC.String(path.Base(name))) // the pattern is valid
 		switch {
 		case q.name != "" && !matches:
 			return false
-		case q.path != "" && !pathPattern.MatchString(name):
+		case q.path != "" && !matchesPath(name):
 			return false
-		case len(q.exclude) > 0 && excluded.MatchString(name):
+		case excluded(name):
 			return false
 		case q.older != "" && !e.modified.Before(before):
 			return false
@@ -100,37 +100,6 @@ func (q *filter) matcher(now time.Time) (func(name string, e entry) bool, error)
 		return expression.MatchString(name) // without --regex, everything matches
 	}, nil
 }
-
-// wildcards returns a regular expression that matches a whole name against any of the patterns. In a pattern, ? stands
-// for one character, and * for any text, including slashes.
-func wildcards(patterns ...string) *regexp.Regexp {
-	var alternatives []string
-	for _, pattern := range patterns {
-		quoted := regexp.QuoteMeta(string([]rune(pattern))) // a byte that is not UTF-8 becomes U+FFFD, as in names
-		alternatives = append(alternatives, strings.NewReplacer(`\*`, ".*", `\?`, ".").Replace(quoted))
-	}
-	return regexp.MustCompile("(?s)^(" + strings.Join(alternatives, "|") + ")$")
-}
-
-// listedPatterns returns what the patterns would match if their commas separated patterns. A command refuses a file
-// that only this reading excludes, because it would upload or delete what the user means to protect.
-func listedPatterns(patterns []string) *regexp.Regexp {
-	var parts []string
-	for _, pattern := range patterns {
-		if !strings.Contains(pattern, ",") {
-			continue
-		}
-		for part := range strings.SplitSeq(pattern, ",") {
-			if part = strings.TrimSpace(part); strings.Trim(part, "*") != "" { // nobody lists *, so *,v is no list
-				parts = append(parts, part)
-			}
-		}
-	}
-	return wildcards(parts...)
-}
-
-var errListOfPatterns = errors.New("only a part of a pattern matches this name: " +
-	"repeat the flag for several patterns, or write ? for a comma within one")
 
 func (s *session) newFindCommand() *cobra.Command {
 	var conditions filter
@@ -158,21 +127,28 @@ func (s *session) runFind(ctx context.Context, startPaths []string, conditions *
 		return err
 	}
 	ignored := wildcards(conditions.exclude...) // the patterns of --ignore
-	listed := listedPatterns(conditions.exclude)
+	checkIgnore := ambiguity("--ignore", conditions.exclude...)
+	checkName := ambiguity("--name", conditions.name)
+	checkPath := ambiguity("--path", conditions.path)
 
 	visit := func(ctx context.Context, t target, object minio.ObjectInfo) error {
 		fullPath := t.alias + "/" + t.bucket + "/" + object.Key
+		paths := pathsOf(fullPath, startPaths)
+		if slices.ContainsFunc(paths, ignored) {
+			return nil
+		}
 		// As in MinIO's client, the conditions see only the part below the start path.
-		if !meetsConditions(pathBelow(startPaths, fullPath), entry{object.Size, object.LastModified}) {
+		below := pathBelow(startPaths, fullPath)
+		if !meetsConditions(below, entry{object.Size, object.LastModified}) {
+			if err := cmp.Or(checkName(path.Base(below)), checkPath(below)); err != nil {
+				return fmt.Errorf("%s: %w", fullPath, err)
+			}
 			return nil
 		}
-		// meetsConditions has applied --ignore only to that relative path. Users may also write a pattern for the full
-		// path, such as alias/bucket/tmp/*.
-		if matchesEitherPath(ignored, fullPath, startPaths) {
-			return nil
-		}
-		if matchesEitherPath(listed, fullPath, startPaths) {
-			return fmt.Errorf("%s: %w", fullPath, errListOfPatterns)
+		for _, name := range paths {
+			if err := checkIgnore(name); err != nil {
+				return fmt.Errorf("%s: %w", fullPath, err)
+			}
 		}
 		if program != "" {
 			return s.execute(ctx, program, fullPath)
@@ -196,17 +172,16 @@ func pathBelow(args []string, name string) string {
 	return name
 }
 
-// matchesEitherPath reports whether pattern matches an object's full path, or its path relative to one of the paths at
-// which the search started. In a search of alias/bucket, both tmp/* and alias/bucket/tmp/* match the key tmp/a.
-func matchesEitherPath(pattern *regexp.Regexp, fullPath string, startPaths []string) bool {
+// pathsOf returns what --ignore sees of an object: its full path, and its paths relative to those at which the search
+// started. In a search of alias/bucket, both tmp/* and alias/bucket/tmp/* match the key tmp/a.
+func pathsOf(fullPath string, startPaths []string) []string {
+	paths := []string{fullPath}
 	for _, start := range startPaths {
-		relative := strings.TrimPrefix(fullPath, strings.TrimSuffix(start, "/")+"/")
-		isStartItself := relative == ""
-		if !isStartItself && pattern.MatchString(relative) {
-			return true
+		if relative, ok := strings.CutPrefix(fullPath, strings.TrimSuffix(start, "/")+"/"); ok && relative != "" {
+			paths = append(paths, relative)
 		}
 	}
-	return pattern.MatchString(fullPath)
+	return paths
 }
 
 // otherPlaceholder matches what only MinIO's client replaces in --exec.

@@ -112,7 +112,7 @@ func (s skippedFiles) asError() error {
 
 // asErrorExcept returns an error for the names that match none of the patterns.
 func (s skippedFiles) asErrorExcept(patterns ...string) error {
-	excluded := wildcards(patterns...).MatchString
+	excluded := wildcards(patterns...)
 	s = maps.Clone(s)
 	maps.DeleteFunc(s, func(name string, _ error) bool { return excluded(name) || excluded(name+"/") })
 	return s.asError()

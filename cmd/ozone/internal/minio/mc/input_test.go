@@ -67,17 +67,48 @@ func TestDocuments(t *testing.T) {
 	c.fails("admin accesskey create my app --policy "+c.write(dir, "f", "{}"), "no Statement")
 	c.must("admin accesskey create my app --policy " + c.write(dir, "f", policy))
 
+	withOrigin := func(origin string) string { return strings.Replace(cors, "*", origin, 1) }
+	c.must("cors set my/photos " + c.write(dir, "f", withOrigin("\n  https://a.example\n")))
+	for content, want := range map[string]string{
+		cors + cors: "one XML document", withOrigin("https://a.example/"): "final slash",
+		withOrigin("https://a.example,https://b.example"):                             "one origin",
+		strings.ReplaceAll(cors, "ID>", "AllowedHeaders>"):                            `"AllowedHeaders" is unknown`,
+		strings.Replace(cors, "<ID>é</ID>", "<AllowedHeader>a, b</AllowedHeader>", 1): "one name",
+	} {
+		c.fails("cors set my/photos "+c.write(dir, "f", content), want)
+	}
+	c.contains("cors get my/photos", ">https://a.example<")
+
 	const rules = `{"Rules":[{"ID":"é","Status":"Enabled","Expiration":{"Days":3}}]}` + "\n"
 	for _, content := range saved(rules) {
 		c.words(content, "", "ilm", "import", "my/photos")
 	}
 	for content, want := range map[string]string{
 		"": `no "Rules"`, rules + rules: "goes on", "text": "in JSON", strings.Repeat(" ", 3<<20): "limit of 2.0 MiB",
+		strings.Replace(rules, "é", "\xe9", 1):                             "UTF-8",
+		strings.Replace(rules, "Enabled", "enabled", 1):                    `write "Enabled"`,
+		strings.Replace(rules, `"ID"`, `"Prefix":"a","prefix":"","ID"`, 1): "duplicate",
 	} {
 		c.words(content, want, "ilm", "import", "my/photos")
 	}
+	c.words(`{"rules":[{"id":"é","status":"Enabled","filter":null,"expiration":{"date":"2040-01-01T00:00:00Z"}}]}`,
+		"", "ilm", "import", "my/photos")
+	c.words(c.must("ilm export my/photos"), "", "ilm", "import", "my/photos")
+	c.contains("ilm rule ls my/photos", "expire-date=2040-01-01")
 	c.must("ilm rule add --expire-days 030 my/photos")
 	c.contains("ilm rule ls my/photos", "é", "expire-days=30")
+
+	c.must("quota set my/photos --size 1,024MiB")
+	c.fails("quota set my/photos --size 0,500TB", "with a point")
+	c.contains("quota info my/photos", "1.0 GiB")
+	c.fails("find my/photos --larger 1,5KB", "with a point")
+	c.fails("ls my/photos --rewind=", "must not be empty")
+	c.words("", "", "pipe", "--tags", "lang=C++ & a = x%20y", "--tags", "b=2", "--attr", "c=3", "--attr", "d=4",
+		"my/photos/a")
+	c.contains("tag list my/photos/a", "a : x y\nb : 2\nlang : C++\n")
+	c.contains("stat my/photos/a --json", `C":"3"`, `D":"4"`)
+	c.must("tag set my/photos mail=a+b@x.de")
+	c.contains("tag list my/photos", "a+b@x.de")
 
 	c.must("admin group add my Smith,John app")
 	c.must("admin policy attach my readonly --group Smith,John")
@@ -110,6 +141,14 @@ func TestAcceptedSecretWorksEverywhere(t *testing.T) {
 	signIn("app-key")
 	c.words("", "more than one line", "admin", "user", "add", "my", "app", "first-line\nsecond-line")
 	c.fails("admin user add my app", "the secret key in line 1")
+	c.words("", "the secret key is empty", "admin", "user", "add", "my", "new", "")
+	for _, command := range []string{"admin user add my app ", "alias set dash " + endpoint + " app "} {
+		_, errs, _ := c.run("", command+"-good-password")
+		if strings.Contains(errs, "good") || !strings.Contains(errs, "write -- before") {
+			t.Errorf("%s: got the error %q, want the remedy and no secret", command, errs)
+		}
+		c.must(command + "-- -good-password")
+	}
 	c.fails("alias set empty "+endpoint, "the access key in line 1")
 	c.words("", "", "alias", "set", "anonymous", endpoint, "", "")
 }
@@ -167,16 +206,24 @@ func TestSessionTokenInAVariable(t *testing.T) {
 }
 
 func TestAttributes(t *testing.T) {
-	for text, want := range map[string]string{
-		`Content-Type="text/html;charset=utf-8"`: "text/html;charset=utf-8", "'content-type'=a=b; Color=red;": "a=b",
-		`Content-Type='a; b="c"'`: `a; b="c"`, `Content-Type=a"'"b`: "a'b",
+	const contentType, disposition = "Content-Type", "Content-Disposition"
+	for text, want := range map[string]map[string]string{
+		`Content-Type="text/html;charset=utf-8"`:              {contentType: "text/html;charset=utf-8"},
+		"'content-type'=a=b; Color=red;":                      {contentType: "a=b", "Color": "red"},
+		`Content-Type='a; b="c"'`:                             {contentType: `a; b="c"`},
+		"author=O'Brien;title=Bob's":                          {"Author": "O'Brien", "Title": "Bob's"},
+		`j={"a":1};k="a" or "b";l='90s;m=`:                    {"J": `{"a":1}`, "K": `"a" or "b"`, "L": "'90s", "M": ""},
+		"Content-Type=text/html; charset=utf-8;a=1":           {contentType: "text/html; charset=utf-8", "A": "1"},
+		`Content-Disposition=attachment; filename="a; b.pdf"`: {disposition: `attachment; filename="a; b.pdf"`},
+		`Content-Type="a";charset=b;filename=c`:               {contentType: "a", "Charset": "b", "Filename": "c"},
 	} {
-		if got, err := (&putOptions{attributes: text}).parse(); err != nil || got.ContentType != want {
-			t.Errorf("%s: got %q and error %v, want %q", text, got.ContentType, err, want)
+		if got, err := parseAttributes(text); err != nil || !maps.Equal(got, want) {
+			t.Errorf("%s: got %q and error %v, want %q", text, got, err, want)
 		}
 	}
 	for text, want := range map[string]string{
-		"Name=O'Brien": "not closed", "Cache-Control=public;immutable": "in quotes", "=a": "name is missing",
+		`Content-Type="a; b="c""`: "not closed", "Cache-Control=public;immutable": "in quotes", "=a": "name is missing",
+		"a=1;A=2": "two values", "'a=1;b=2'": "only around a value",
 	} {
 		if _, err := parseAttributes(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got the error %v, want %q", text, err, want)
@@ -184,7 +231,7 @@ func TestAttributes(t *testing.T) {
 	}
 }
 
-// Any value can be written with quotes, and ends no other attribute.
+// A value can be written in the quotes that it lacks, and then ends no other attribute.
 func FuzzParseAttributes(f *testing.F) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 100 {
@@ -196,8 +243,8 @@ func FuzzParseAttributes(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, value string) {
 		_, _ = parseAttributes(value) // must not panic
-		want := map[string]string{"A": value, "B": value}
-		text := `a="` + strings.ReplaceAll(value, `"`, `"'"'"`) + `"; b='` + strings.ReplaceAll(value, "'", `'"'"'`) + "'"
+		want := map[string]string{"A": strings.ReplaceAll(value, `"`, ""), "B": strings.ReplaceAll(value, "'", "")}
+		text := `a="` + want["A"] + `"; b='` + want["B"] + "'"
 		if got, err := parseAttributes(text); err != nil || !maps.Equal(got, want) {
 			t.Errorf("%s: got %q and error %v, want %q", text, got, err, want)
 		}

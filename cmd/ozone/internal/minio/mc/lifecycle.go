@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -125,10 +127,9 @@ func (s *session) newRuleImportCommand() *cobra.Command {
 func parseRules(in io.Reader) (*lifecycle.Configuration, error) {
 	c := lifecycle.NewConfiguration()
 	text := &io.LimitedReader{R: usertext.NewReader(in), N: maxBucketSetting + 1}
-	decoder := json.NewDecoder(text)
-	decoder.DisallowUnknownFields()
-	err := decoder.Decode(c)
-	_, afterRules := decoder.Token()
+	decoder := jsontext.NewDecoder(text) // it refuses a repeated name, and text that is not UTF-8
+	err := jsonv2.UnmarshalDecode(decoder, c, jsonv2.RejectUnknownMembers(true), jsonv2.MatchCaseInsensitiveNames(true))
+	_, afterRules := decoder.ReadToken()
 	switch {
 	case text.N == 0:
 		return nil, fmt.Errorf("standard input is larger than the limit of %s", humanize.IBytes(maxBucketSetting))
@@ -140,6 +141,9 @@ func parseRules(in io.Reader) (*lifecycle.Configuration, error) {
 		return nil, errors.New(`the input has no "Rules"; "ilm rule rm --all --force" removes all rules`)
 	}
 	for _, r := range c.Rules {
+		if r.Status != "Enabled" && r.Status != "Disabled" {
+			return nil, fmt.Errorf(`the "Status" of rule %q is %q: write "Enabled" or "Disabled"`, r.ID, r.Status)
+		}
 		f := r.RuleFilter
 		// minio-go sends only one of these fields of a filter.
 		conditions := []bool{

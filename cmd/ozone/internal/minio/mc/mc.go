@@ -99,6 +99,12 @@ func (s *session) newRootCommand() *cobra.Command {
 
 // flagError adds to the error for a flag what to do instead.
 func flagError(cmd *cobra.Command, err error) error {
+	if usage := strings.Fields(cmd.Use)[1:]; cmd.Flags().NArg() < len(usage) {
+		if strings.Trim(usage[cmd.Flags().NArg()], "[]") == "SECRETKEY" { // err would quote the secret
+			return fmt.Errorf("%s: there is an invalid flag in place of the secret key; "+
+				"if the secret key begins with -, write -- before it", cmd.CommandPath())
+		}
+	}
 	if missing, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		if advice := insteadOfFlags()[missing.GetSpecifiedName()]; advice != "" {
 			return fmt.Errorf("%s --%s: %s", cmd.CommandPath(), missing.GetSpecifiedName(), advice)

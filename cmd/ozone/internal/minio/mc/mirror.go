@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -96,7 +95,7 @@ type mirrorPass struct {
 	flags    *mirroring
 	from, to folder
 	wanted   func(name string, e entry) bool
-	listed   *regexp.Regexp // see listedPatterns
+	check    func(name string) error // see ambiguity
 
 	onlyInTarget     map[string]entry // the files of the target that have not been seen in the source so far
 	unusableInTarget skippedFiles     // such as dangling links
@@ -113,7 +112,7 @@ func (s *session) mirror(ctx context.Context, from, to folder, flags *mirroring)
 		return err
 	}
 	pass := &mirrorPass{
-		session: s, flags: flags, from: from, to: to, wanted: wanted, listed: listedPatterns(flags.exclude),
+		session: s, flags: flags, from: from, to: to, wanted: wanted, check: ambiguity("--exclude", flags.exclude...),
 		localFiles: localFiles{},
 	}
 	if pass.onlyInTarget, pass.unusableInTarget, err = listFiles(ctx, to); err != nil {
@@ -153,8 +152,8 @@ func (p *mirrorPass) visit(ctx context.Context, name string, source entry) error
 	if !p.wanted(name, source) {
 		return nil
 	}
-	if p.listed.MatchString(name) {
-		return errListOfPatterns
+	if err := p.check(name); err != nil {
+		return err
 	}
 
 	if err := p.localFiles.claim(p.to, name); err != nil {
@@ -339,13 +338,13 @@ func (s *session) removeExtra(ctx context.Context, to folder, extra map[string]e
 	if err != nil {
 		return err
 	}
-	listed := listedPatterns(m.exclude)
+	check := ambiguity("--exclude", m.exclude...)
 	for _, name := range slices.Sorted(maps.Keys(extra)) {
 		if !mayRemove(name, extra[name]) {
 			continue
 		}
-		if listed.MatchString(name) {
-			return fmt.Errorf("%s: %w", name, errListOfPatterns)
+		if err := check(name); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
 		verb := "Would remove"
 		if !m.dryRun {

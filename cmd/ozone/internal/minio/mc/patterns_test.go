@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -78,7 +80,7 @@ func TestListOfPatternsLosesNothing(t *testing.T) {
 	c.must("mb my/bucket")
 	dir := t.TempDir()
 	kept := c.write(dir, "a.log", "the only copy")
-	const advice = "repeat the flag"
+	const advice = "is literal except for"
 	c.fails("mirror --remove --exclude *.tmp,*.log my/bucket "+dir, advice)
 	if _, err := os.Stat(kept); err != nil {
 		t.Fatalf("after --remove: got %v, want the file", err)
@@ -91,6 +93,40 @@ func TestListOfPatternsLosesNothing(t *testing.T) {
 	c.fails("find --ignore *.tmp,*.log my/bucket", advice)
 	c.fails("find --ignore x,my/bucket/*.log my/bucket", advice)
 	c.must("find --ignore *.tmp,*.log --ignore a.* my/bucket")
+	c.fails("find --name *.{tmp,log} my/bucket", `write --name "*.tmp" --name "*.log"`)
+	c.fails("find --path ./*.log my/bucket", `write --path "*.log"`)
+	c.words("", "", "pipe", "my/bucket/Bu\u0308ro")
+	c.contains("find --name Büro my/bucket", "Bu\u0308ro")
+}
+
+func TestLooseReadings(t *testing.T) {
+	for name, patterns := range map[string][]string{
+		"a.tmp": {
+			`"*.tmp"`, "'*.tmp'", "*.{log,tmp}", "*.log *.tmp", "*.log;*.tmp", "*.tmp\r", "Thumbs.db,*.tmp",
+			"*.tmp, Thumbs.db", `"*.log","*.tmp"`, "*.tmp,", "*.log\n*.tmp",
+		},
+		"cache/a": {"cache/", "./cache/*", "/cache/*", `cache\*`, `.\cache\`, "tmp/* cache/*", "{tmp,cache}/*"},
+	} {
+		for _, pattern := range patterns {
+			if err := ambiguity("--exclude", pattern)(name); err == nil {
+				t.Errorf("%q at %q: got no error, want one", pattern, name)
+			}
+		}
+	}
+	for pattern, name := range map[string]string{
+		"Smith, John/*": "John/b", "*Doe, J*": "January.xls", "Report *.pdf": "a.pdf", "Smith, *.pdf": "a.pdf",
+		"*,v": "a", "*/": "a/b", "* ": "a", `*\*`: "a/b", "*/My Files/*": "Files/a", "*.tmp": "a.tmp", "": "a",
+		"photos/* copy.jpg": "photos/a.jpg", "{1}/*": "1/a",
+	} {
+		if err := ambiguity("--exclude", pattern)(name); err != nil {
+			t.Errorf("%q at %q: got the error %v, want none", pattern, name, err)
+		}
+	}
+	for pattern, name := range map[string]string{"Büro/*": "Bu\u0308ro/a", "Bu\u0308ro/*": "Büro/a"} {
+		if !wildcards(pattern)(name) {
+			t.Errorf("%+q matches %+q: got false, want true", pattern, name)
+		}
+	}
 }
 
 // matchesSlowly is the definition of a pattern.
@@ -123,8 +159,9 @@ func FuzzWildcards(f *testing.F) {
 		if len(pattern)+len(name) > 24 {
 			return // matchesSlowly takes exponential time
 		}
-		want := matchesSlowly([]rune(pattern), []rune(name))
-		if got := wildcards(pattern, pattern).MatchString(name); got != want {
+		_ = ambiguity("--exclude", pattern)(name) // must not panic
+		want := matchesSlowly([]rune(norm.NFC.String(pattern)), []rune(norm.NFC.String(name)))
+		if got := wildcards(pattern, pattern)(name); got != want {
 			t.Errorf("%q matches %q: got %v, want %v", pattern, name, got, want)
 		}
 	})

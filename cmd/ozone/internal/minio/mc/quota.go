@@ -15,7 +15,7 @@ import (
 
 // setQuota limits the size of a bucket; "0" removes the limit.
 func (s *session) setQuota(ctx context.Context, t target, size string) error {
-	bytes, err := humanize.ParseBytes(size)
+	bytes, err := parseSize(size)
 	if err != nil {
 		return err
 	}

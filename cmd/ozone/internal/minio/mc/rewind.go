@@ -25,15 +25,17 @@ const (
 // ALIAS/BUCKET/KEY to ALIAS/BUCKET/.snapshot/TIME/KEY. targets is the number of arguments at the end that stay as they
 // are, because the command writes to them.
 func (s *session) withRewind(cmd *cobra.Command, targets int) *cobra.Command {
-	rewind := cmd.Flags().String("rewind", "", "use the bucket as it was at a `time`, such as 10m or 2026.12.22T10:05")
+	var rewind string
+	cmd.Flags().Var((*nonEmpty)(&rewind), "rewind",
+		"use the bucket as it was at a `time`, such as 10m or 2026.12.22T10:05")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *rewind == "" {
+		if rewind == "" {
 			return run(cmd, args)
 		}
-		at, err := typedtime.Parse(*rewind, time.Now())
+		at, err := typedtime.Parse(rewind, time.Now())
 		if err != nil {
-			return fmt.Errorf("--rewind %s: %w", *rewind, err)
+			return fmt.Errorf("--rewind %s: %w", rewind, err)
 		}
 		s.rewindsTo = snapshotpath.Root + at.UTC().Format(time.RFC3339) + "/"
 		for i, path := range args[:len(args)-targets] {
