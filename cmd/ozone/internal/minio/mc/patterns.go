@@ -53,12 +53,16 @@ func ambiguity(flag string, patterns ...string) func(name string) error {
 func looseReading(text string) (patterns []string) {
 	for _, alternative := range expandBraces(strings.ReplaceAll(unquote(text), `\`, "/")) {
 		for _, part := range splitList(alternative) {
-			part = strings.TrimPrefix(strings.TrimPrefix(unquote(part), "./"), "/")
-			if strings.HasSuffix(part, "/") {
-				part += "*"
-			}
+			written := unquote(part)
+			part = strings.TrimPrefix(strings.TrimPrefix(written, "./"), "/")
 			if part != "" && strings.Trim(part, "*/") == "" {
 				return nil // nobody means everything by *,v or by */
+			}
+			if strings.HasSuffix(part, "/") {
+				if part == written && part[0] != '*' { // rsync finds such a folder at any depth
+					patterns = append(patterns, "*/"+part+"*")
+				}
+				part += "*"
 			}
 			if part != "" && part != text {
 				patterns = append(patterns, part)

@@ -105,7 +105,8 @@ func TestLooseReadings(t *testing.T) {
 			`"*.tmp"`, "'*.tmp'", "*.{log,tmp}", "*.log *.tmp", "*.log;*.tmp", "*.tmp\r", "Thumbs.db,*.tmp",
 			"*.tmp, Thumbs.db", `"*.log","*.tmp"`, "*.tmp,", "*.log\n*.tmp",
 		},
-		"cache/a": {"cache/", "./cache/*", "/cache/*", `cache\*`, `.\cache\`, "tmp/* cache/*", "{tmp,cache}/*"},
+		"src/cache/a": {"cache/"},
+		"cache/a":     {"cache/", "./cache/*", "/cache/*", `cache\*`, `.\cache\`, "tmp/* cache/*", "{tmp,cache}/*"},
 	} {
 		for _, pattern := range patterns {
 			if err := ambiguity("--exclude", pattern)(name); err == nil {
