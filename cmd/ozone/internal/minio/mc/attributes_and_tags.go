@@ -44,7 +44,7 @@ func parseAttributes(texts ...string) (map[string]string, error) {
 			case name == "":
 				return nil, errors.New("a name is missing before =")
 			case strings.ContainsAny(name, `"'`):
-				return nil, fmt.Errorf(`the name %s has a quote; put quotes only around a value, as in Name="a;b"`, name)
+				return nil, fmt.Errorf(`the name %s has a quote; put quotes only around a value: Name="a;b"`, name)
 			case isRepeated:
 				return nil, fmt.Errorf("%s has two values", name)
 			case slices.Contains(headers[:], name) && strings.IndexAny(value, `"'`) == 0:
