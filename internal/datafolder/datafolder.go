@@ -53,6 +53,15 @@ var misspellings = []struct {
 // file:///data are /data. The URL of a folder on a machine of a cluster only has its ranges expanded.
 func Parse(texts ...string) (dirs []string, _ error) {
 	for _, text := range texts {
+		// The URLs that an error gives may be pasted into a setting, which has commas between folders.
+		if first, rest, ok := strings.Cut(text, " file:///"); ok && strings.HasPrefix(first, "file:///") {
+			several, err := Parse(first, "file:///"+rest)
+			if err != nil {
+				return nil, err
+			}
+			dirs = append(dirs, several...)
+			continue
+		}
 		names, err := expandRanges(text)
 		if err != nil {
 			return nil, err

@@ -15,6 +15,7 @@ func TestSpellingsAreUnderstood(t *testing.T) {
 		"/mnt/disk1": {"/mnt/disk1", "[DISK]/mnt/disk1", "[ssd] /mnt/disk1", "[ARCHIVE]file:///mnt/disk1",
 			"file:/mnt/disk1", "file://localhost/mnt/disk1", "/mnt/disk{1...1}", " /mnt/disk1\r", "\uFEFF/mnt/disk1"},
 		"/d09/1|/d09/2|/d10/1|/d10/2":     {"/d{09...10}/{1...2}", "[DISK]file:///d{09...10}/{1...2}"},
+		"/a|/b|/c":                        {"file:///a file:///b file:///c"},
 		"/mnt/{a} b":                      {"file:///mnt/%7Ba%7D%20b"},
 		"http://[::1]/d1|http://[::1]/d2": {"http://[::1]/d{1...2}"},
 	} {
@@ -116,6 +117,7 @@ func TestAMisspeltStoreDoesNotStopAnother(t *testing.T) {
 	create(t, "disk2/label")
 	create(t, "disk9/new")
 	create(t, "notes{1..4}/text")
+	create(t, "file:/mother/om.id")
 	create(t, "other copy/om/om.id")
 	for _, text := range []string{"disk{1...4}", "disk9", "other", "notes{1...4}"} {
 		if _, err := ParseForStore(text); err != nil {
@@ -132,7 +134,7 @@ func TestDatanodeDoesNotStartWithoutAMisspeltDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if dirs, err := ParseForStore("a", "b"); !strings.Contains(fmt.Sprint(err), "%5BSSD%5Db instead") {
+	if dirs, err := ParseForStore("a", "b"); !strings.Contains(fmt.Sprint(err), urls([]string{"a", "[SSD]b"})) {
 		t.Errorf("got %q and the error %v, want a refusal with a step", dirs, err)
 	}
 	create(t, "b/datanode.id") // the operator has copied the disk

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 const (
@@ -48,9 +49,9 @@ func CheckBeside(dirs []string, others ...string) error {
 	if len(empty) == 0 || len(others) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%q has no data, but %q has, so nothing was started. To go on with them, write %s. "+
-		"To begin without them, create an empty file %q in the first folder",
-		empty[0], others[0], step(others), newFile)
+	all := append(slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !isMeant(dir) }), others...)
+	return fmt.Errorf("%q has no data, but %q has, so nothing was started. To go on with them, write %s instead. "+
+		"To begin without them, create an empty file %q in the first folder", empty[0], others[0], urls(all), newFile)
 }
 
 // misspellingsOf returns the folders with data to which a misspelling of dirs may have led. Such a path has a name that
@@ -62,7 +63,7 @@ func misspellingsOf(dirs []string) (found []string) {
 	shared, _ := filepath.Abs(dirs[0])
 	for _, dir := range dirs {
 		absolute, _ := filepath.Abs(dir) // if this fails, so does the start
-		stems = append(stems, strings.TrimRight(filepath.Base(absolute), "0123456789"))
+		stems = append(stems, words(filepath.Base(absolute))...)
 		for shared != "/" && shared != "." && !strings.HasPrefix(absolute, shared+"/") {
 			shared = filepath.Dir(shared)
 		}
@@ -78,8 +79,9 @@ func misspellingsOf(dirs []string) (found []string) {
 				continue
 			}
 			for _, name := range dataBelow(parent, entry.Name()) {
-				isIn := func(part string) bool { return strings.Contains(name, part) }
-				if slices.ContainsFunc(stems, isIn) || isIn("$") { // a variable can stand for any name
+				isStem := func(word string) bool { return slices.Contains(stems, word) }
+				isSimilar := len(stems) == 0 || slices.ContainsFunc(words(name), isStem)
+				if isSimilar || strings.Contains(name, "$") { // a variable can stand for any name
 					found = append(found, filepath.Join(parent, name))
 				}
 			}
@@ -87,6 +89,10 @@ func misspellingsOf(dirs []string) (found []string) {
 	}
 	slices.Sort(found)
 	return slices.Compact(found)
+}
+
+func words(name string) []string {
+	return strings.FieldsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) })
 }
 
 func isLiteral(text string) bool {
@@ -114,19 +120,17 @@ func dataBelow(parent, top string) (names []string) {
 // errDataUnderName returns the error for a text whose names, taken literally, are folders with data.
 func errDataUnderName(text string, names []string) error {
 	return fmt.Errorf("%q does not mean the folder with exactly that name, but data were stored there, so nothing was "+
-		"done. They may not be on the disks that you intended. To go on with them, write %s", text, step(names))
+		"done. They may not be on the disks that you intended. To go on with them, write %s instead",
+		text, urls(names))
 }
 
-// step returns the end of the advice to write paths in a way that no shell, setting or Parse changes.
-func step(paths []string) string {
-	var urls []string
+// urls returns the spelling of paths that no shell, setting or Parse changes.
+func urls(paths []string) string {
+	var list []string
 	for _, p := range paths {
-		urls = append(urls, fileURL(p))
+		list = append(list, fileURL(p))
 	}
-	if len(urls) > 1 {
-		return strings.Join(urls, " ") + " instead (in a setting, with commas between them)"
-	}
-	return urls[0] + " instead"
+	return strings.Join(list, " ")
 }
 
 func fileURL(dir string) string {

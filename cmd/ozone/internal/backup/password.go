@@ -3,6 +3,7 @@ package backup
 import (
 	"bufio"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,7 +26,7 @@ The new password then opens all restore points. Stop the store first, or restart
 The data are not encrypted again. If an attacker has had the old password, begin a new backup.
 
 Spaces around a password do not count. If a backup has a password with such spaces, in quotes,
-in UTF-16 or with ${...}, --old-file opens it with the very bytes of a file's first line.
+in UTF-16 or with ${...}, --old-file opens it with the very bytes of a file.
 
   ozone backup password /mnt/usb/store1 < new-password.txt
   ozone backup password /mnt/usb/store1 --old-file password.txt < password.txt`,
@@ -44,24 +45,31 @@ in UTF-16 or with ${...}, --old-file opens it with the very bytes of a file's fi
 			if err != nil {
 				return err
 			}
+			oldPasswords := []string{cfg.Password}
 			if oldFile != "" {
 				content, err := usertext.ReadBytes(oldFile, usertext.MaxFile)
 				if err != nil {
 					return cli.Usagef("--old-file: %v", err)
 				}
 				_, line, _ := bufio.ScanLines(content, true)
-				cfg.Password = string(line)
+				// Standard input has given its first line, and a variable all its lines.
+				oldPasswords = slices.Compact([]string{string(line), usertext.Trim(string(content))})
 			}
 			typed, err := usertext.ReadNewSecret(s.In, s.Err, "new password")
 			if err != nil {
 				return cli.Usagef("%v", err)
 			}
-			if typed == cfg.Password {
+			if typed == oldPasswords[0] {
 				return cli.Usagef("pass a new password on standard input")
 			}
 
 			const createIfEmpty = false
-			repo, err := backend.Open(cmd.Context(), cfg.BackendOptions(args[0]), createIfEmpty)
+			var repo *backend.Backend
+			for _, cfg.Password = range oldPasswords {
+				if repo, err = backend.Open(cmd.Context(), cfg.BackendOptions(args[0]), createIfEmpty); err == nil {
+					break
+				}
+			}
 			if err != nil {
 				return withErrorCode(err)
 			}

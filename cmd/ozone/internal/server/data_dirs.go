@@ -66,8 +66,8 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 	return dirs, nil
 }
 
-// isRelative reports whether a folder has neither a slash at its start, nor a tag or a scheme.
-func isRelative(dir string) bool { return !filepath.IsAbs(dir) && !strings.ContainsAny(dir, "[:") }
+// isRelative reports whether a folder has no slash at its start, and no tag, scheme or quote before that.
+func isRelative(dir string) bool { return !filepath.IsAbs(dir) && !strings.ContainsAny(dir, `[:"'`) }
 
 // isCluster reports whether the folders are given by the URLs of their machines.
 func isCluster(dirs []string) bool {

@@ -73,17 +73,7 @@ func looseReading(text string) (patterns []string) {
 }
 
 // unquote removes the white space around a text, and then one pair of quotes.
-func unquote(text string) string {
-	text = usertext.Trim(text)
-	for _, quote := range []string{`"`, "'"} {
-		if inner, ok := strings.CutPrefix(text, quote); ok && strings.HasSuffix(inner, quote) {
-			if inner = strings.TrimSuffix(inner, quote); !strings.Contains(inner, quote) {
-				return inner
-			}
-		}
-	}
-	return text
-}
+func unquote(text string) string { return usertext.Unquote(usertext.Trim(text)) }
 
 // braces matches a shell's alternatives, such as {tmp,log}.
 var braces = regexp.MustCompile(`\{[^{}]*,[^{}]*\}`)
