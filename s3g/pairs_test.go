@@ -407,6 +407,7 @@ var (
 	errorCodes = regexp.MustCompile(`<Code>\w+|"Code":"\w+`)
 	// accidental matches what differs from play to play: names, dates, ids, and the snapshots of a schedule.
 	accidental = regexp.MustCompile(`play\d+|20[2-7]\d-\d\d-\d\dT[\d:.]+|replication::\d+|[0-9a-f]{40}|` +
+		`"OthersSum":"\w+"|` + // of the other files of an export, which are compared, but have such dates
 		`<(ETag|ID|UploadId|NextUploadIdMarker)>[^<]*|<VersionId>[^<]{5,}|"DefaultWindow".*`)
 )
 
