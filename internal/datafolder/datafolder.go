@@ -44,7 +44,7 @@ var misspellings = []struct {
 	{regexp.MustCompile(`^~`), "only a shell expands ~: write the whole path, as in /home/NAME/data"},
 	{regexp.MustCompile(`^\[\w*\]`), "the tags before a path are [DISK], [SSD], [ARCHIVE] and [RAM_DISK]"},
 	{regexp.MustCompile(`^[A-Za-z]:|\\`), "write a path of this system without backslashes, as in /mnt/disk1"},
-	{regexp.MustCompile(`(^|\s)(#|--\w)`), "write only the path, without a comment or a flag"},
+	{regexp.MustCompile(`(^|\s)(#(\s|$)|--\w)`), "write only the path, without a comment or a flag"},
 	{regexp.MustCompile(`[,;:\s]\.*/[^/]|[,;]$|\d,\w*\d$`),
 		"name one folder at a time, or a range, as in /mnt/disk{1...4}"},
 }

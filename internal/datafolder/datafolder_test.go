@@ -26,7 +26,7 @@ func TestSpellingsAreUnderstood(t *testing.T) {
 		}
 	}
 	for _, text := range []string{".", "data", "../data", "/My Files/Smith, John", "/mnt/share$/a~b", "/srv/100%",
-		"/Photos [2020-2024]/$data", "/Volumes/Bob's disk [old]/日本", "/mnt/pci-0000:00:1f.2/data"} {
+		"/Disk #1/#recycle", "/Photos [2020-2024]/$data", "/Volumes/Bob's disk [old]/日本", "/mnt/pci-0000:00:1f.2/data"} {
 		if dir, err := ParseOne(text); dir != text {
 			t.Errorf("%q: got %q and the error %v, want it unchanged", text, dir, err)
 		}

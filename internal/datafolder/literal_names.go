@@ -50,8 +50,12 @@ func CheckBeside(dirs []string, others ...string) error {
 		return nil
 	}
 	all := append(slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !isMeant(dir) }), others...)
-	return fmt.Errorf("%q has no data, but %q has, so nothing was started. To go on with them, write %s instead. "+
-		"To begin without them, create an empty file %q in the first folder", empty[0], others[0], urls(all), newFile)
+	step := urls(all) + " instead"
+	if len(others) > 1 {
+		step += ", or only the folders that were used together"
+	}
+	return fmt.Errorf("%q has no data, but %q has, so nothing was started. To go on with them, write %s. "+
+		"To begin without them, create an empty file %q in the first folder", empty[0], others[0], step, newFile)
 }
 
 // misspellingsOf returns the folders with data to which a misspelling of dirs may have led. Such a path has a name that

@@ -20,7 +20,7 @@ const maxSecret = 64 << 10
 
 // reference matches a variable that nothing has replaced, and what a setting would replace, such as a${env.NAME}.
 // A random password may contain ${a}, and a chosen one may begin with $, as $ECRET123 does.
-var reference = regexp.MustCompile(`^(\$\{.*\}|\$\(.*\)|\{\{.*\}\}|\{env\..*\}|\$[A-Z]+_\w+|%[A-Z_]+%)$|` +
+var reference = regexp.MustCompile(`^(\$\{.*\}|\$\(.*\)|\{\{.*\}\}|\{env\..*\}|\$[A-Z]+_[A-Z\d_]+|%[A-Z_]+%)$|` +
 	`\$\{env\.|\$\{[^{}]*\.[^{}]*\}`)
 
 // Trim removes what copying and saving add around a value: white space and invisible characters, such as the mark that
@@ -58,7 +58,8 @@ func Secret(text string) (string, error) {
 	case Unquote(secret) != secret:
 		return "", errors.New("the text is in quotes, which no shell has removed: write it without them")
 	case reference.MatchString(secret):
-		return "", errors.New("the text has a variable such as ${...}, which is not replaced here: write its value")
+		return "", errors.New("the text has a variable such as ${...}, which is not replaced here: " +
+			"write its value, or choose another secret")
 	}
 	return secret, nil
 }

@@ -27,7 +27,7 @@ func save(t *testing.T, content []byte) string {
 }
 
 func TestSecretsAreTheSameHoweverTheyAreSaved(t *testing.T) {
-	for _, secret := range []string{"$ECRET123", `"a"b"`, "\U0001F469\u200d\U0001F4BB pass", `two words "é" 日本 😀 $x ${y} %25 #\`} {
+	for _, secret := range []string{"$ECRET123", "$UPER_secret1", `"a"b"`, "\U0001F469\u200d\U0001F4BB pass", `two words "é" 日本 😀 $x ${y} %25 #\`} {
 		for name, content := range testenv.AsSaved(t, secret) {
 			if got, err := usertext.ReadSecretFile(save(t, content)); got != secret {
 				t.Errorf("a file in %s: got %q and the error %v, want %q", name, got, err, secret)
@@ -57,7 +57,7 @@ func TestSecretsThatWouldNotWorkElsewhereAreRefused(t *testing.T) {
 		"horse\tbattery":                 "control character",
 		"horse\x1b[D":                    "control character",
 		"horse\rbattery":                 "more than one line",
-		"$MY_horse":                      "${...}",
+		"$MY_PASSWORD":                   "${...}",
 		"$(cat horse)":                   "${...}",
 		`"horse"`:                        "in quotes",
 		"horse\u200bbattery":             "control character",
@@ -85,11 +85,12 @@ func TestSecretsThatWouldNotWorkElsewhereAreRefused(t *testing.T) {
 func TestXMLObeysItsDeclaration(t *testing.T) {
 	declare := func(encoding string) string { return `<?xml version="1.0" encoding='` + encoding + `'?>` + "\n" }
 	files := map[string][]byte{
-		"Latin-1":           []byte(declare("ISO-8859-1") + "<a>caf\xe9</a>"),
-		"Windows":           []byte(declare("windows-1252") + "<a>caf\xe9</a>"),
-		"a string of .NET":  []byte(declare("utf-16") + "<a>café</a>"),
-		"an editor's ASCII": []byte(declare("US-ASCII") + "<a>café</a>"),
-		"UTF-8 and no dash": []byte(declare("utf8") + "<a>café</a>"),
+		"Latin-1":              []byte(declare("ISO-8859-1") + "<a>caf\xe9</a>"),
+		"Windows":              []byte(declare("windows-1252") + "<a>caf\xe9</a>"),
+		"a string of .NET":     []byte(declare("utf-16") + "<a>café</a>"),
+		"a comment in Latin-1": []byte("<!-- M\xfcller --><a>café</a>"),
+		"an editor's ASCII":    []byte(declare("US-ASCII") + "<a>café</a>"),
+		"UTF-8 and no dash":    []byte(declare("utf8") + "<a>café</a>"),
 	}
 	for _, declaration := range []string{"", declare("UTF-8"), declare("UTF-16")} {
 		for name, content := range testenv.AsSaved(t, declaration+"<a>café</a>") {

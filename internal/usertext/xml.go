@@ -10,6 +10,8 @@ import (
 // declaredEncoding matches an XML declaration up to the end of the name of its encoding.
 var declaredEncoding = regexp.MustCompile(`^(\s*<\?xml\s[^>]*?encoding\s*=\s*["'])([^"'>]*)`)
 
+var comment = regexp.MustCompile(`(?s)<!--.*?-->`)
+
 var readAsUTF8 = regexp.MustCompile(`(?i)^UTF|ASCII$`)
 
 // ReadXML is ReadFile with DecodeXML.
@@ -40,7 +42,7 @@ func DecodeXML(content []byte) ([]byte, error) {
 		}
 	}
 	text := Decode(content)
-	if !IsText(string(text)) {
+	if !IsText(string(comment.ReplaceAll(text, nil))) {
 		return nil, ErrEncoding
 	}
 	return declaredEncoding.ReplaceAll(text, []byte("${1}UTF-8")), nil

@@ -9,7 +9,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -31,9 +30,9 @@ type rootCredentials struct {
 
 func (r *rootCredentials) proofFor(u *Identity) string { return r.proof(r.password, u.ID) }
 
-// isNameOf ignores the byte order mark, which some stored names have from their file.
+// isNameOf ignores the byte order mark and the quotes, which some stored names have from their file.
 func (r *rootCredentials) isNameOf(u *Identity) bool {
-	return strings.TrimPrefix(u.Name, usertext.Mark) == r.name
+	return u.Name == r.name || usertext.Unquote(usertext.Trim(u.Name)) == r.name
 }
 
 // passwordHashFor computes the hash by which the store's history of root passwords knows r's password. The salt is the
@@ -61,8 +60,10 @@ func (r *rootCredentials) passwordChangedSince(i *Identity) bool {
 	if r == nil || i.RootProof == "" {
 		return false
 	}
-	// Some proofs were made with the byte order mark of the password's file.
-	return i.RootProof != r.proofFor(i) && i.RootProof != r.proof(usertext.Mark+r.password, i.ID)
+	// Some proofs were made with the byte order mark or the quotes that the password had in its file.
+	spellings := []string{r.password, usertext.Mark + r.password, `"` + r.password + `"`, "'" + r.password + "'"}
+	isProven := func(password string) bool { return i.RootProof == r.proof(password, i.ID) }
+	return !slices.ContainsFunc(spellings, isProven)
 }
 
 // revokeKeysOfFormerRoot makes the access keys that root has created stop working once root has a new name or password.

@@ -56,7 +56,7 @@ func TestMalformedLineIsRefusedWithItsNumber(t *testing.T) {
 
 func TestNoVariableOfTheFileIsIgnoredSilently(t *testing.T) {
 	file := "MINIO_CONFIG_ENV_FILE=" + saveFile(t, []byte("OZONE_BACKUP_TO=/backup\nminio_region=eu\n"))
-	if _, err := newEnvironment([]string{file}); !strings.Contains(fmt.Sprint(err), "OZONE_BACKUP_TO has no effect") {
+	if _, err := newEnvironment([]string{file}); !strings.Contains(fmt.Sprint(err), "move OZONE_BACKUP_TO into") {
 		t.Errorf("got the error %v, want one that names OZONE_BACKUP_TO", err)
 	}
 	names := testEnvironment(t, file, "OZONE_BACKUP_TO=/backup").unsupported()

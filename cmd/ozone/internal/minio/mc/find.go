@@ -23,8 +23,8 @@ import (
 
 // filter are the flags that select files and objects. These must meet all conditions.
 type filter struct {
-	name, path, regex, older, newer, larger, smaller string
-	exclude                                          []string
+	regex, older, newer, larger, smaller string
+	names, paths, exclude                []string // one pattern of each list has to match
 }
 
 // nonEmpty is a flag that refuses an empty value. Otherwise an unset variable in a script would select everything.
@@ -40,6 +40,14 @@ func (v *nonEmpty) Set(value string) error {
 	}
 	*v = nonEmpty(value)
 	return nil
+}
+
+// appendNonEmpty is nonEmpty for a flag that can be repeated.
+func appendNonEmpty(list *[]string) func(string) error {
+	return func(value string) error {
+		*list = append(*list, value)
+		return new(nonEmpty).Set(value)
+	}
 }
 
 func (q *filter) addAges(f *pflag.FlagSet) {
@@ -70,21 +78,26 @@ func (q *filter) matcher(now time.Time) (func(name string, e entry) bool, error)
 	if err := cmp.Or(olderErr, newerErr, largerErr, smallerErr); err != nil {
 		return nil, err
 	}
-	if _, err := path.Match(q.name, ""); err != nil { // only tests the syntax of the pattern
-		return nil, fmt.Errorf("--name: %w", err)
+	for _, pattern := range q.names {
+		if _, err := path.Match(pattern, ""); err != nil { // only tests the syntax of the pattern
+			return nil, fmt.Errorf("--name: %w", err)
+		}
 	}
 	expression, err := regexp.Compile(q.regex)
 	if err != nil {
 		return nil, fmt.Errorf("--regex: %w", err)
 	}
-	matchesPath := wildcards(q.path)
+	matchesPath := wildcards(q.paths...)
 	excluded := wildcards(q.exclude...)
 	return func(name string, e entry) bool {
-		matches, _ := path.Match(norm.NFC.String(q.name), norm.NFC.String(path.Base(name))) // the pattern is valid
+		matchesName := func(pattern string) bool {
+			matches, _ := path.Match(norm.NFC.String(pattern), norm.NFC.String(path.Base(name))) // the pattern is valid
+			return matches
+		}
 		switch {
-		case q.name != "" && !matches:
+		case len(q.names) > 0 && !slices.ContainsFunc(q.names, matchesName):
 			return false
-		case q.path != "" && !matchesPath(name):
+		case len(q.paths) > 0 && !matchesPath(name):
 			return false
 		case excluded(name):
 			return false
@@ -107,8 +120,8 @@ func (s *session) newFindCommand() *cobra.Command {
 	cmd := command("find ALIAS[/BUCKET[/PREFIX]]...", "Print the paths of objects that meet all conditions",
 		func(ctx context.Context, args []string) error { return s.runFind(ctx, args, &conditions, program) })
 	f := cmd.Flags()
-	f.Var((*nonEmpty)(&conditions.name), "name", "`pattern` of the names, such as *.jpg")
-	f.Var((*nonEmpty)(&conditions.path), "path", "`pattern` of the paths, such as */2026/*.jpg")
+	f.Func("name", "`pattern` of the names, such as *.jpg; can be repeated", appendNonEmpty(&conditions.names))
+	f.Func("path", "`pattern` of the paths, such as */2026/*.jpg; can be repeated", appendNonEmpty(&conditions.paths))
 	f.Var((*nonEmpty)(&conditions.regex), "regex", "regular `expression` that the paths contain")
 	f.StringArrayVar(&conditions.exclude, "ignore", nil, "`pattern` of paths to omit; can be repeated")
 	conditions.addAges(f)
@@ -128,8 +141,8 @@ func (s *session) runFind(ctx context.Context, startPaths []string, conditions *
 	}
 	ignored := wildcards(conditions.exclude...) // the patterns of --ignore
 	checkIgnore := ambiguity("--ignore", conditions.exclude...)
-	checkName := ambiguity("--name", conditions.name)
-	checkPath := ambiguity("--path", conditions.path)
+	checkName := ambiguity("--name", conditions.names...)
+	checkPath := ambiguity("--path", conditions.paths...)
 
 	visit := func(ctx context.Context, t target, object minio.ObjectInfo) error {
 		fullPath := t.alias + "/" + t.bucket + "/" + object.Key

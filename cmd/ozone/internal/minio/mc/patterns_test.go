@@ -94,6 +94,10 @@ func TestListOfPatternsLosesNothing(t *testing.T) {
 	c.fails("find --ignore x,my/bucket/*.log my/bucket", advice)
 	c.must("find --ignore *.tmp,*.log --ignore a.* my/bucket")
 	c.fails("find --name *.{tmp,log} my/bucket", `write --name "*.tmp" --name "*.log"`)
+	for _, flag := range []string{"--name", "--path"} {
+		c.contains("find my/bucket "+flag+" *.log "+flag+" *.tmp", "a.log")
+		c.contains("find my/bucket "+flag+" *.tmp "+flag+" *.log", "a.log")
+	}
 	c.fails("find --path ./*.log my/bucket", `write --path "*.log"`)
 	c.words("", "", "pipe", "my/bucket/Bu\u0308ro")
 	c.contains("find --name Büro my/bucket", "Bu\u0308ro")
