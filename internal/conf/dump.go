@@ -5,6 +5,8 @@ import (
 	"io"
 	"regexp"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
 // redacted is shown instead of a secret.
@@ -33,7 +35,7 @@ func (c *Config) Dump() []Setting {
 		if err != nil {
 			value = raw
 		}
-		list = append(list, Setting{Key: k, Value: show(k, value), Source: source})
+		list = append(list, Setting{Key: k, Value: show(k, usertext.Unquote(value)), Source: source})
 	}
 	return list
 }

@@ -120,6 +120,18 @@ func TestMisspeltFolderOfTheFileIsRefused(t *testing.T) {
 	}
 }
 
+func TestDumpShowsAValueWithoutItsQuotes(t *testing.T) {
+	c, err := Load(Options{Defines: []string{`mini.backup.keep="31d"`}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range c.Dump() {
+		if s.Name == "mini.backup.keep" && s.Value != "31d" {
+			t.Errorf("got %s, want 31d", s.Value)
+		}
+	}
+}
+
 func TestListOfNamesIsTheSameHoweverItIsTyped(t *testing.T) {
 	for _, text := range []string{"a.test,b.test", "a.test b.test", `"a.test, b.test"`, `'a.test','b.test'`} {
 		c, err := Load(Options{Environ: []string{envPrefix + "ozone.s3g.domain.name=" + text}})
