@@ -91,6 +91,12 @@ func misspellingsOf(dirs []string) (found []string) {
 			}
 		}
 	}
+	// A misspelling right beside the folders is the likeliest. Others may belong to other servers.
+	first, _ := filepath.Abs(dirs[0]) // as above
+	isElsewhere := func(dir string) bool { return filepath.Dir(dir) != filepath.Dir(first) }
+	if beside := slices.DeleteFunc(slices.Clone(found), isElsewhere); len(beside) > 0 {
+		found = beside
+	}
 	slices.Sort(found)
 	return slices.Compact(found)
 }
