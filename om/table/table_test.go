@@ -685,3 +685,19 @@ func TestWrittenSinceBeginsRightAfterItsIndex(t *testing.T) {
 		}
 	}
 }
+
+// An undo scans the past versions of each of its keys, so a search of all writes would take quadratic time.
+func TestScanOfOneObjectIgnoresOtherWrites(t *testing.T) {
+	db := open(t, t.TempDir())
+	defer db.Close()
+	tx := db.Update()
+	defer tx.Discard()
+	for table, row := range map[*KeyTable][]byte{&Versions: VersionKey(1, "k", 1, 1), &Past: PastKey(1, "k", 1, 1)} {
+		table.Put(tx, 1, row, &ompb.KeyInfo{})
+		// Only a search of all writes finds a row that has bypassed the index.
+		tx.writes[string(table.rows.key(append(row, 0)))] = []byte{format}
+		if got := table.Iter(tx, VersionsKey(1, "k")).Count(10); got != 1 {
+			t.Errorf("table %c: got %d rows, want 1", table.rows.prefix, got)
+		}
+	}
+}

@@ -66,8 +66,11 @@ var (
 var (
 	Keys     = KeyTable{Raw{'k'}, objectName}
 	Versions = KeyTable{Raw{versionRows}, versionName}
-	Past     = KeyTable{Raw{'h'}, pastName}
+	Past     = KeyTable{Raw{pastRows}, pastName}
 )
 
-// versionRows is the table byte of Versions.
-const versionRows = 'w'
+// The table bytes of Versions and Past.
+const (
+	versionRows = 'w'
+	pastRows    = 'h'
+)

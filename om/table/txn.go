@@ -46,7 +46,7 @@ type Txn struct {
 // buffer holds the writes of a transaction.
 type buffer struct {
 	writes   map[string][]byte   // nil value: deleted
-	versions map[string][]string // names of the version rows in writes, by VersionsKey with the table's byte
+	versions map[string][]string // names of the written rows of Versions and Past, by table and VersionsKey
 }
 
 // Scratch returns a throwaway transaction for trying out changes. It reads the same state as the view t, and accepts
@@ -349,19 +349,31 @@ func (t *Txn) write(key, value []byte) {
 	}
 
 	// Requests often scan the versions of one object. Index these rows, so that a scan need not search all writes.
-	if table := key[0]; table == versionRows {
-		t.trackVersionRow(string(key))
+	if suffixSize := versionSuffixSize(key[0]); suffixSize > 0 {
+		t.trackVersionRow(string(key), suffixSize)
 	}
 	t.writes[string(key)] = value
 	t.size += len(key) + len(value)
 }
 
-// trackVersionRow adds a row of the table Versions to t.versions, which groups the written rows by object. It must be
-// called before the row is added to t.writes.
+// versionSuffixSize returns how many bytes follow VersionsKey in the row keys of a table, or 0 if the table has no
+// such row keys.
+func versionSuffixSize(table byte) int {
+	switch table {
+	case versionRows:
+		return orderSize
+	case pastRows:
+		return positionSize
+	}
+	return 0
+}
+
+// trackVersionRow adds a row of the table Versions or Past to t.versions, which groups the written rows by object. It
+// must be called before the row is added to t.writes.
 //
-// Deleting an object's newest version requires finding the next one, up to a thousand times in a request. Without
-// t.versions, each of these lookups would search all writes of the transaction.
-func (t *Txn) trackVersionRow(rowKey string) {
+// A deletion looks for an object's next version, and an undo for its past ones, up to a thousand times in a request.
+// Without t.versions, each of these lookups would search all writes of the transaction.
+func (t *Txn) trackVersionRow(rowKey string, suffixSize int) {
 	if _, writtenBefore := t.writes[rowKey]; writtenBefore {
 		return // the first write has added the row
 	}
@@ -369,8 +381,7 @@ func (t *Txn) trackVersionRow(rowKey string) {
 		t.versions = map[string][]string{}
 	}
 
-	// The row keys of an object's versions differ only in the sort order at their end.
-	objectPrefix := rowKey[:len(rowKey)-orderSize]
+	objectPrefix := rowKey[:len(rowKey)-suffixSize]
 	t.versions[objectPrefix] = append(t.versions[objectPrefix], rowKey)
 }
 
@@ -390,8 +401,8 @@ func (b buffer) keysWithPrefix(prefix string) (rowKeys []string) {
 }
 
 // selectsVersionsOfOneObject reports whether a prefix of row keys selects the versions of exactly one object. Such a
-// prefix consists of the id of the table Versions, a bucket id, the object's name, and a terminator. Names are escaped
-// so that they never contain the terminator.
+// prefix consists of the id of the table Versions or Past, a bucket id, the object's name, and a terminator. Names are
+// escaped so that they never contain the terminator.
 func selectsVersionsOfOneObject(prefix string) bool {
 	const (
 		tableIDSize  = 1
@@ -399,7 +410,7 @@ func selectsVersionsOfOneObject(prefix string) bool {
 		minNameSize  = 1
 		terminator   = "\x00\x01"
 	)
-	if prefix[0] != versionRows {
+	if versionSuffixSize(prefix[0]) == 0 {
 		return false
 	}
 	// In a shorter prefix, the end of the bucket id could be mistaken for the terminator.
