@@ -37,7 +37,7 @@ func checkACL(a *ompb.ACL) error {
 
 // setKeyACL replaces the ACL of a version. It changes neither the date nor the version id.
 func (c *call) setKeyACL(b *ompb.BucketInfo, r *ompb.SetKeyACL) (*ompb.Response, error) {
-	v, err := c.existingObject(b, r.Key, r.VersionId)
+	v, err := c.existingObject(withMetadata, b, r.Key, r.VersionId)
 	if err != nil {
 		return nil, err
 	}

@@ -150,7 +150,7 @@ func (c *call) checkNoCollision(bucket *ompb.BucketInfo, edit *edit) error {
 	if edit.old != nil && edit.old.VersionId == edit.new.VersionId {
 		return nil // the edit removes the version that has the id now
 	}
-	if existing := c.findExactly(bucket, edit.key(), versionName(edit.new)); existing != nil {
+	if existing := c.findExactly(withMetadata, bucket, edit.key(), versionName(edit.new)); existing != nil {
 		return collision(existing)
 	}
 	return nil
@@ -161,8 +161,8 @@ func (c *call) countBlockUpdates(bucket *ompb.BucketInfo, edit *edit) int {
 	if edit.inPlace() { // the version stays, and gets either new attributes or appended blocks
 		if c.snapshotsLoseTags(bucket, edit) {
 			// The edit changes the tags of a version that a snapshot shows. The snapshot gets a copy of the version
-			// with the old tags, and that copy refers to every block.
-			return len(edit.old.Blocks)
+			// with the old tags, and that copy refers to every block. edit.old may have been read without them.
+			return len(c.current(bucket, edit.key()).GetBlocks())
 		}
 		return len(edit.appended.GetBlocks())
 	}

@@ -59,10 +59,10 @@ func revokesSecretOfExistingUser(tx *table.Txn, r *ompb.SetUser) bool {
 func (c *call) reducesAccessIn(bucket *ompb.BucketInfo) bool {
 	switch op := c.req.Op.(type) {
 	case *ompb.Request_SetKeyAcl:
-		version, err := c.existingObject(bucket, op.SetKeyAcl.Key, op.SetKeyAcl.VersionId)
+		version, err := c.existingObject(withMetadata, bucket, op.SetKeyAcl.Key, op.SetKeyAcl.VersionId)
 		return err == nil && c.reducesVersionAccess(version)
 	case *ompb.Request_SetKeyTags: // a policy can grant access to the objects with a certain tag
-		version, err := c.existingObject(bucket, op.SetKeyTags.Key, op.SetKeyTags.VersionId)
+		version, err := c.existingObject(withMetadata, bucket, op.SetKeyTags.Key, op.SetKeyTags.VersionId)
 		return err == nil && c.reducesVersionAccess(version)
 	case *ompb.Request_ChangeTargets: // replication hands the objects to another store
 		return reducesReplication(c.targets(bucket.Id).GetTargets(), op.ChangeTargets)

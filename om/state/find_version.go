@@ -44,19 +44,29 @@ func (c *call) briefCurrent(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 	return asLatest(table.Keys.Brief(c.tx, table.ObjectKey(b.Id, key)))
 }
 
+func (c *call) currentWith(decode detail, b *ompb.BucketInfo, key string) *ompb.KeyInfo {
+	if decode == withBlocks {
+		return c.current(b, key)
+	}
+	return c.briefCurrent(b, key)
+}
+
 // find returns the version of a key that has the given id, including its blocks and parts, or nil if there is none.
 //
 // An empty id selects the current version, which is never a delete marker. Any other id may name a delete marker.
 // Latest is set in the result only if it is the current version.
 func (c *call) find(bucket *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
-	if id == "" {
-		return c.current(bucket, key)
-	}
-	if bucket.Versioning == "" && id == nullVersion { // without versioning, a key's sole version is the null version
-		return c.current(bucket, key)
+	return c.findWith(withBlocks, bucket, key, id)
+}
+
+// findWith is like find, but may omit the blocks and the parts unless decode is withBlocks.
+func (c *call) findWith(decode detail, bucket *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
+	isSoleVersion := bucket.Versioning == "" && id == nullVersion // without versioning, a key has only the null version
+	if id == "" || isSoleVersion {
+		return c.currentWith(decode, bucket, key)
 	}
 
-	if version := c.findExactly(bucket, key, id); version != nil {
+	if version := c.findExactly(decode, bucket, key, id); version != nil {
 		return version
 	}
 	if !isVersionID(id) {
@@ -64,15 +74,15 @@ func (c *call) find(bucket *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
 	}
 	// The same id can be spelled as plain hex digits or with dashes, like a UUID.
 	otherSpelling := versionid.Other(id)
-	return c.findExactly(bucket, key, otherSpelling)
+	return c.findExactly(decode, bucket, key, otherSpelling)
 }
 
 // findExactly returns the version of a key whose id is spelled exactly like id, or nil. Unlike find, it does not try
 // adding or removing dashes.
-func (c *call) findExactly(bucket *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
+func (c *call) findExactly(decode detail, bucket *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
 	current := table.Keys.Head(c.tx, table.ObjectKey(bucket.Id, key))
 	if current != nil && versionName(current) == id {
-		return c.current(bucket, key) // reads it again, this time with its blocks and parts
+		return c.currentWith(decode, bucket, key) // reads it again, this time with more than its head
 	}
 
 	// The other versions are stored under their sort order (a time and a serial number), not under their id. An id that
@@ -85,8 +95,12 @@ func (c *call) findExactly(bucket *ompb.BucketInfo, key, id string) *ompb.KeyInf
 		return nil
 	}
 
-	const asOfIndex = present // as the version is now, not as it was at an earlier raft index
-	version := c.load(table.Versions, versionRow(bucket, key, sortOrder), asOfIndex)
+	var version *ompb.KeyInfo
+	if row := versionRow(bucket, key, sortOrder); decode == withBlocks {
+		version = c.load(table.Versions, row, present)
+	} else {
+		version = table.Versions.Brief(c.tx, row)
+	}
 	if version == nil || versionName(version) != id {
 		return nil
 	}
@@ -160,9 +174,9 @@ func (c *call) nextOlder(bucket *ompb.BucketInfo, version *ompb.KeyInfo) *ompb.K
 }
 
 // existingObject returns the version of a key with an id, or the current version if id is "". A missing version or a
-// delete marker is an error.
-func (c *call) existingObject(b *ompb.BucketInfo, key, id string) (*ompb.KeyInfo, error) {
-	v := c.find(b, key, id)
+// delete marker is an error. A change of attributes needs only withMetadata, whose cost is the same for all objects.
+func (c *call) existingObject(decode detail, b *ompb.BucketInfo, key, id string) (*ompb.KeyInfo, error) {
+	v := c.findWith(decode, b, key, id)
 	switch {
 	case v == nil:
 		return nil, noVersion(key, id)

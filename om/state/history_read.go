@@ -15,7 +15,7 @@ import (
 // returns the current version.
 func (c *call) objectAt(bucket *ompb.BucketInfo, key, versionID string, at *ompb.At) (*ompb.KeyInfo, error) {
 	if at == nil {
-		return c.existingObject(bucket, key, versionID)
+		return c.existingObject(withBlocks, bucket, key, versionID)
 	}
 	if versionID != "" {
 		return nil, ozerr.New(ozerr.InvalidArgument, "a request for an earlier state cannot have a version id")
@@ -86,7 +86,7 @@ func becameCurrentAfter(it *table.Iter, index uint64) bool {
 	return version.CurrentSince > index && wasCurrent(version, removedAt)
 }
 
-// detail is how much of a version a walk decodes.
+// detail is how much of a version a walk or a lookup decodes.
 type detail int
 
 const (

@@ -161,7 +161,7 @@ func (c *call) setKeyLock(bucket *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Re
 	if bucket.ObjectLock == nil {
 		return nil, ozerr.New(ozerr.NoObjectLock, "bucket %s has no object lock", bucket.Name)
 	}
-	old, err := c.existingObject(bucket, r.Key, r.VersionId)
+	old, err := c.existingObject(withMetadata, bucket, r.Key, r.VersionId)
 	if err != nil {
 		return nil, err
 	}

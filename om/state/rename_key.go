@@ -42,7 +42,7 @@ func (c *call) rename(bucket *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Respons
 	if err := checkKey(r.To); err != nil {
 		return nil, err
 	}
-	source, err := c.existingObject(bucket, r.Key, "" /* version id */)
+	source, err := c.existingObject(withBlocks, bucket, r.Key, "" /* version id */)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ import (
 // setKeyTags replaces the tags of a version. As in AWS, it changes neither the date nor the
 // version id.
 func (c *call) setKeyTags(b *ompb.BucketInfo, r *ompb.SetKeyTags) (*ompb.Response, error) {
-	k, err := c.existingObject(b, r.Key, r.VersionId)
+	k, err := c.existingObject(withMetadata, b, r.Key, r.VersionId)
 	if err != nil {
 		return nil, err
 	}

@@ -68,7 +68,7 @@ func (c *call) unusedVersionID(bucket *ompb.BucketInfo, version *ompb.KeyInfo) s
 // An id has two equivalent spellings: "0123456789ab..." and, like a UUID, "01234567-89ab-...". Copies may use only the
 // second one.
 func (c *call) isIDTakenByCopy(bucket *ompb.BucketInfo, key, id string) bool {
-	return c.findExactly(bucket, key, versionid.Dashed(id)) != nil
+	return c.findExactly(withMetadata, bucket, key, versionid.Dashed(id)) != nil
 }
 
 // parseVersionID returns the order in an id, and false if the id does not have the form of versionID.

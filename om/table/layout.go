@@ -133,6 +133,30 @@ func LayoutParts(t *Txn, layout *ompb.Layout, hasAppends bool) iter.Seq[StoredPa
 	}
 }
 
+// CountUploadedParts returns how many parts a large object without appends has, and the number of the last one.
+//
+// An upload fills the first rows with its parts, so only the last row that has any must be found. Usually that is the
+// last row of all, because most parts are one block.
+func CountUploadedParts(t *Txn, layout *ompb.Layout) (count, lastNumber uint32) {
+	body := bodyOf(layout)
+	low, high := uint64(0), body.rowCount // the rows below low have parts, and those from high on have none
+	for row := high - 1; low < high; row = (low + high) / 2 {
+		var inRow uint32
+		body.visit(t, row, partsField, func(part []byte) bool {
+			inRow++
+			lastNumber = StoredPart(part).Number()
+			return true
+		})
+		if inRow == 0 {
+			high = row
+		} else {
+			low = row + 1
+			count = uint32(row)*BodyPieces + inRow
+		}
+	}
+	return count, lastNumber
+}
+
 // visit reads one of the rows that hold the blocks and parts of a large object. It passes each block or each part to
 // yield, still encoded, depending on whether wantedField is blocksField or partsField. It returns false if yield has
 // stopped the iteration, or after an error, which is recorded in t.
