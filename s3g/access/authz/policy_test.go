@@ -402,3 +402,18 @@ func TestVariablesInNotResource(t *testing.T) {
 		t.Error("every key may be read, although all but one are denied")
 	}
 }
+
+func TestPrivateBucketNeedsNoDecisions(t *testing.T) {
+	var budget authz.Budget // records each decision
+	bucket := authz.Bucket{Name: "bucket", Owner: "owner"}
+	if got := bucket.PublicAccess("a/", &budget); got != (authz.PublicAccess{Prefix: "a/"}) {
+		t.Errorf("without a policy or an ACL: got %+v, want nothing public", got)
+	}
+	if budget != (authz.Budget{}) {
+		t.Error("actions were decided, want none")
+	}
+	bucket.Grants = []authz.Grant{{URI: identity.AllUsers, Permission: "READ"}}
+	if got := bucket.PublicAccess("a/", &budget); !got.List {
+		t.Errorf("with a public ACL: got %+v, want a public listing", got)
+	}
+}

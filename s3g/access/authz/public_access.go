@@ -53,6 +53,11 @@ func (p PublicAccess) Any() bool { return p.More || p.Rights != Rights{} }
 
 // PublicAccess summarizes what anonymous callers may do below a prefix. budget limits the work spent on policies.
 func (b Bucket) PublicAccess(prefix string, budget *Budget) PublicAccess {
+	// Only a policy or an ACL can give anonymous callers a right. A list of buckets asks this for each of them.
+	if hasACL := len(b.Grants) > 0 && b.HonorsPublicACLs(); b.Policy == nil && !hasACL {
+		return PublicAccess{Prefix: prefix}
+	}
+
 	// Start with the rights to read, list and write that hold for the whole prefix.
 	access := b.accessToWholePrefix(prefix, budget)
 
