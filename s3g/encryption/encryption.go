@@ -240,6 +240,10 @@ func (s *Encrypter) Encryption() *client.Encryption {
 	return &s.meta
 }
 
+// HasRandomETag reports whether bytes with this encryption, which may be nil, get a random ETag. As on AWS, the ETag is
+// the MD5 of the plaintext only without encryption or with SSE-S3.
+func HasRandomETag(e *client.Encryption) bool { return e != nil && e.Kind != sse.KindS3 }
+
 // Digests returns the ETag, the size and the checksums of a body that has been read to its end. The receiver is nil for
 // an object that is not encrypted.
 func (s *Encrypter) Digests(body *payload.Body) (client.Digests, error) {
@@ -248,9 +252,7 @@ func (s *Encrypter) Digests(body *payload.Body) (client.Digests, error) {
 		return client.Digests{}, err
 	}
 
-	// As on AWS, the ETag is the MD5 of the plaintext only without encryption or with SSE-S3.
-	isEncrypted := s != nil
-	if isEncrypted && s.meta.Kind != sse.KindS3 {
+	if HasRandomETag(s.Encryption()) {
 		digests.ETag = randomETag()
 	}
 	return digests, nil

@@ -64,6 +64,7 @@ func (s *Service) extendObject(header http.Header, r *request.Request, on *reque
 		MaxSize:   min(request.MaxPart, request.MaxObject-existing.Size),
 		Algorithm: crcOf(existing), // om needs a CRC of the new bytes to extend the CRC of the object
 		Always:    true,            // compute that CRC even if the client sends another kind of checksum
+		SkipMD5:   encryption.HasRandomETag(encrypter.Encryption()),
 	})
 	if err != nil {
 		return *existing, err

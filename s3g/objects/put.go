@@ -39,6 +39,7 @@ func (s *Service) storeObject(response http.Header, r *request.Request, resource
 	}
 
 	bodyOptions.Algorithm = cmp.Or(bodyOptions.Algorithm, request.DefaultChecksum) // every object gets a checksum
+	bodyOptions.SkipMD5 = encryption.HasRandomETag(encrypter.Encryption())
 	body, err := r.OpenBody(bodyOptions)
 	if err != nil {
 		return client.Object{}, err

@@ -23,6 +23,8 @@ type Options struct {
 	Algorithm string
 	// Always computes Algorithm even if the client sends a checksum of another algorithm.
 	Always bool
+	// SkipMD5 means that the caller does not need Digests.MD5. A Content-MD5 or an MD5 checksum is verified anyway.
+	SkipMD5 bool
 	// ObjectChecksums means that the x-amz-checksum-* headers are about the object and not about
 	// this body, as in CompleteMultipartUpload.
 	ObjectChecksums bool
@@ -48,7 +50,7 @@ type Verifier interface {
 // Digests are the size and the digests of a body that has been read completely and verified.
 type Digests struct {
 	Size      int64
-	MD5       string     // hex
+	MD5       string     // hex; may be "" with Options.SkipMD5
 	Checksums []Checksum // none, one, or with Options.Always two, the client's first
 }
 
@@ -101,7 +103,7 @@ func Open(r *http.Request, opts Options) (*Body, error) {
 	if claimed.algorithm == nil { // the client sends no checksum
 		claimed.algorithm = defaultAlgorithm
 	}
-	body := newBody(r.Body, claimed, opts.MaxSize)
+	body := newBody(r.Body, claimed, opts.MaxSize, opts.SkipMD5)
 	body.minSize = opts.MinSize
 	body.confirm = opts.Confirm
 
@@ -124,19 +126,21 @@ func Open(r *http.Request, opts Options) (*Body, error) {
 }
 
 // Digest reads r, of size bytes (-1 if unknown), as a Body without announced properties. It
-// computes the MD5 and, unless algorithm is "", that checksum. It is for bytes that do not come
+// computes the digests that opts.Algorithm and opts.SkipMD5 ask for. It is for bytes that do not come
 // from a client, as in UploadPartCopy. It returns errors of r unchanged.
-func Digest(r io.Reader, size int64, algorithm string) *Body {
-	b := newBody(r, claims{size: size, algorithm: byName(algorithm)}, math.MaxInt64)
+func Digest(r io.Reader, size int64, opts Options) *Body {
+	b := newBody(r, claims{size: size, algorithm: byName(opts.Algorithm)}, math.MaxInt64, opts.SkipMD5)
 	b.fromStore = true
 	return b
 }
 
-// newBody returns a body that computes the MD5, for the ETag, and the digests that c names.
-func newBody(src io.Reader, c claims, maxSize int64) *Body {
+// newBody returns a body that computes the digests that c names and, unless skipMD5 is set, the MD5 for the ETag.
+func newBody(src io.Reader, c claims, maxSize int64, skipMD5 bool) *Body {
 	// The indexes are positions in b.digests; -1 means that the hash is not computed.
-	b := &Body{src: src, claims: c, maxSize: maxSize, sha256Index: -1, checksumIndex: -1}
-	b.md5Index = b.digests.findOrAdd(md5sum)
+	b := &Body{src: src, claims: c, maxSize: maxSize, md5Index: -1, sha256Index: -1, checksumIndex: -1}
+	if !skipMD5 || c.md5 != nil {
+		b.md5Index = b.digests.findOrAdd(md5sum)
+	}
 	if c.algorithm != nil {
 		b.checksumIndex = b.digests.findOrAdd(c.algorithm)
 	}

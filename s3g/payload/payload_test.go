@@ -417,7 +417,7 @@ func TestCloseEarly(t *testing.T) {
 }
 
 func TestDigest(t *testing.T) {
-	b := payload.Digest(strings.NewReader(hello), 5, "CRC32")
+	b := payload.Digest(strings.NewReader(hello), 5, payload.Options{Algorithm: "CRC32"})
 	defer b.Close()
 	if _, err := io.Copy(io.Discard, b); err != nil {
 		t.Fatal(err)
@@ -428,7 +428,7 @@ func TestDigest(t *testing.T) {
 	} else if got != "{5 5d41402abc4b2a76b9719d911017c592 [{CRC32 NhCmhg==}]}" {
 		t.Errorf("got %q, want %q", got, "{5 5d41402abc4b2a76b9719d911017c592 [{CRC32 NhCmhg==}]}")
 	}
-	short := payload.Digest(strings.NewReader(hello), 6, "")
+	short := payload.Digest(strings.NewReader(hello), 6, payload.Options{})
 	defer short.Close()
 	if _, err := io.Copy(io.Discard, short); code(err) != "IncompleteBody" {
 		t.Errorf("short: %v", err)
@@ -582,5 +582,31 @@ func TestCloseUnsealed(t *testing.T) {
 	b.Close()
 	if s, err := b.Digests(); !errors.Is(err, os.ErrClosed) {
 		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+func TestSkipMD5(t *testing.T) {
+	const right, wrong = "XUFAKrxLKna5cZ2REBfFkg==", "AAAAAAAAAAAAAAAAAAAAAA=="
+	for _, tc := range []struct {
+		algorithm string
+		headers   []string
+		want      string // the digests, or the code of the error
+	}{
+		{"", nil, "{5  []}"},
+		{"MD5", nil, "{5  [{MD5 " + right + "}]}"},
+		{"", []string{"Content-Md5", right}, "{5 5d41402abc4b2a76b9719d911017c592 []}"},
+		{"", []string{"Content-Md5", wrong}, "BadDigest"},
+		{"", []string{"X-Amz-Checksum-Md5", right}, "{5  [{MD5 " + right + "}]}"},
+		{"", []string{"X-Amz-Checksum-Md5", wrong}, "BadDigest"},
+	} {
+		options := payload.Options{MaxSize: 5, Algorithm: tc.algorithm, SkipMD5: true}
+		_, digests, err := readAll(t, request(strings.NewReader(hello), 5, tc.headers...), options)
+		got := fmt.Sprint(digests)
+		if err != nil {
+			got = code(err)
+		}
+		if got != tc.want {
+			t.Errorf("%q %v: got %s, want %s", tc.algorithm, tc.headers, got, tc.want)
+		}
 	}
 }

@@ -29,7 +29,9 @@ func (b *Body) verify() {
 	}
 
 	b.result.Size = b.size
-	b.result.MD5 = hex.EncodeToString(b.sum(b.md5Index))
+	if b.md5Index >= 0 {
+		b.result.MD5 = hex.EncodeToString(b.sum(b.md5Index))
+	}
 	if b.claims.algorithm != nil {
 		b.addChecksumToResult(b.claims.algorithm.name, b.sum(b.checksumIndex))
 	}

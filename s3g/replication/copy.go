@@ -12,6 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
@@ -154,8 +155,7 @@ func checksumOf(p client.Part, algorithm string) s3client.Checksum {
 
 // etagIfMD5 returns etag, or "" if the ETag may not be an MD5 sum because it is foreign or because of the encryption.
 func (v *version) etagIfMD5(etag string, foreign bool) string {
-	encryptionHidesMD5 := v.stored.Encryption != nil && v.stored.Encryption.Kind != sse.KindS3
-	if foreign || encryptionHidesMD5 {
+	if foreign || encryption.HasRandomETag(v.stored.Encryption) {
 		return ""
 	}
 	return etag
