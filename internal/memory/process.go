@@ -70,6 +70,14 @@ func (p *Process) Limit(ctx context.Context, report func(line string)) {
 	}
 }
 
+// LimitCommand keeps the garbage of a command that moves files from doubling its memory, so that it fits into a
+// container of 128 MiB. A command that needs more gets it. The caller must call stop.
+func LimitCommand(ctx context.Context) (stop func()) {
+	const budget = 88 << 20
+	p := &Process{Budget: budget, Share: budget}
+	return ticks.Go(ctx, func(ctx context.Context) { p.Limit(ctx, func(string) {}) })
+}
+
 // Shortage says in one line that the budget is too small, and what is needed. It returns "" if the budget is enough,
 // or if p is nil.
 func (p *Process) Shortage() string {

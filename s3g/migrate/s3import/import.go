@@ -28,6 +28,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
@@ -70,10 +71,7 @@ type Options struct {
 // Progress counts versions of objects, including delete markers, and the bytes of their content.
 // Its fields may be read while the import runs.
 type Progress struct {
-	Total, TotalBytes     atomic.Int64 // at the source, as far as they have been counted
-	Counted               atomic.Bool  // whether Total is complete
-	Present, PresentBytes atomic.Int64 // were compared and not copied
-	Copied, CopiedBytes   atomic.Int64
+	transfer.Progress
 	RestoredBytes         atomic.Int64 // of RestoreObjects: CopiedBytes without the uploads that have failed
 	Updated               atomic.Int64 // have got other tags or locks
 	Unchecked             atomic.Int64 // copied versions for which the source has no digest
