@@ -18,6 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
@@ -35,6 +36,16 @@ type Environment struct {
 	// Running lists the folders where the stores of this machine announce themselves, see discovery.Dirs.
 	Running []string
 	Connect Connector
+	// OwnsProcess is set if nothing else runs in the process, so that a command may limit its memory.
+	OwnsProcess bool
+}
+
+// LimitMemory is memory.LimitCommand, if the command has its process to itself.
+func (e Environment) LimitMemory(ctx context.Context) (stop func()) {
+	if !e.OwnsProcess {
+		return func() {}
+	}
+	return memory.LimitCommand(ctx)
 }
 
 // Variable returns an environment variable, or "".
@@ -53,7 +64,7 @@ func SystemEnvironment() Environment {
 	return Environment{
 		In: os.Stdin, Out: Text(os.Stdout), Err: Text(os.Stderr),
 		Vars: os.Environ(), Home: home, User: loginName(), Running: discovery.Dirs(home), Listens: listens,
-		Connect: ConnectWithin(OMBudget),
+		Connect: ConnectWithin(OMBudget), OwnsProcess: true,
 	}
 }
 

@@ -19,55 +19,61 @@ const (
 // StatusLine shows the progress of a long command: one line that changes on a terminal, or a new line from time to time
 // in a log. It is safe for concurrent use.
 type StatusLine struct {
-	text     func() string
 	out      io.Writer // the command's results
-	status   io.Writer
-	terminal bool
+	terminal io.Writer // nil if standard error is none
 	stop     func()
 
-	mu sync.Mutex // for the output
+	mu    sync.Mutex // for the output
+	shown string     // the status on the terminal
 }
 
 // ShowStatus shows the result of text regularly, until the caller closes the line.
 func (s *Session) ShowStatus(text func() string) *StatusLine {
-	l := &StatusLine{text: text, out: s.Out, status: s.Out}
-	interval := logInterval
-	if errs := Raw(s.Err); daemon.IsTerminal(errs) {
-		l.status = errs
-		l.terminal = true
-		interval = terminalInterval
+	if daemon.IsTerminal(Raw(s.Err)) {
+		return showOnTerminal(s.Out, Raw(s.Err), text)
 	}
-	l.stop = ticks.Start(interval, func(time.Time) { l.show() })
+	l := &StatusLine{out: s.Out}
+	l.stop = ticks.Start(logInterval, func(time.Time) { l.Println(text()) })
 	return l
 }
 
-func (l *StatusLine) show() {
+func showOnTerminal(out, terminal io.Writer, text func() string) *StatusLine {
+	l := &StatusLine{out: out, terminal: terminal}
+	l.stop = ticks.Start(terminalInterval, func(time.Time) { l.show(text()) })
+	return l
+}
+
+// erase moves to the start of a terminal's line, and empties it.
+const erase = "\r\x1b[K"
+
+func (l *StatusLine) show(status string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.clear()
-	fmt.Fprint(l.status, l.text())
-	if !l.terminal {
-		fmt.Fprintln(l.status)
+	if status != l.shown {
+		l.shown = status
+		fmt.Fprint(l.terminal, erase+status)
 	}
 }
 
-// clear removes the status from a terminal.
-func (l *StatusLine) clear() {
-	if l.terminal {
-		fmt.Fprint(l.status, "\r\x1b[K") // to the start of the line, and erase it
+// Print writes whole lines to w. On a terminal, the status returns below them.
+func (l *StatusLine) Print(w io.Writer, lines string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.shown != "" {
+		fmt.Fprint(l.terminal, erase)
+		defer fmt.Fprint(l.terminal, l.shown)
 	}
+	_, err := io.WriteString(w, lines)
+	return err
 }
 
 // Println prints a line to standard output, without mixing the line with the status.
 func (l *StatusLine) Println(line string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.clear()
-	fmt.Fprintln(l.out, line)
+	_ = l.Print(l.out, line+"\n") // the command's exit code tells the result
 }
 
 // Close ends the status, and removes it from a terminal.
 func (l *StatusLine) Close() {
 	l.stop()
-	l.clear()
+	l.show("")
 }

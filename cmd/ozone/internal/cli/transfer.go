@@ -17,20 +17,29 @@ import (
 
 // PutKey stores a body under a key. The ETag of the key is the MD5 of the body.
 func PutKey(ctx context.Context, c Cluster, ref client.KeyRef, body io.Reader, o client.PutOptions) error {
-	// Only gateways can encrypt, so a bucket that encrypts by default is refused here.
-	// om would refuse the key too, but only after the plain text has reached the disks.
-	bucket, err := c.StatBucket(ctx, ref.BucketRef, o.ExpectedOwner)
-	if err != nil {
+	if err := CheckUnencrypted(ctx, c, ref.BucketRef, o.ExpectedOwner); err != nil {
 		return err
 	}
-	if bucket.Encryption != nil {
+	return PutUnencrypted(ctx, c, ref, body, o)
+}
+
+// CheckUnencrypted refuses a bucket that encrypts by default, because only gateways can encrypt. om would refuse each
+// key too, but only after the plain text has reached the disks.
+func CheckUnencrypted(ctx context.Context, c Cluster, ref client.BucketRef, expectedOwner string) error {
+	bucket, err := c.StatBucket(ctx, ref, expectedOwner)
+	if err == nil && bucket.Encryption != nil {
 		return ozerr.New(ozerr.EncryptionRequired, "bucket %q encrypts by default: write to it through S3", bucket.Name)
 	}
+	return err
+}
+
+// PutUnencrypted is PutKey for a bucket that has passed CheckUnencrypted.
+func PutUnencrypted(ctx context.Context, c Cluster, ref client.KeyRef, body io.Reader, o client.PutOptions) error {
 	sum := md5.New()
 	o.Finish = func(int64) (client.Digests, error) {
 		return client.Digests{ETag: hex.EncodeToString(sum.Sum(nil))}, nil
 	}
-	_, err = c.PutObject(ctx, ref, io.TeeReader(body, sum), o)
+	_, err := c.PutObject(ctx, ref, io.TeeReader(body, sum), o)
 	return err
 }
 
@@ -46,27 +55,32 @@ func ReadKey(ctx context.Context, c Cluster, object client.Object, off, n int64,
 
 // StoreFile stores a file under a key, with a progress bar. "-" is standard input.
 func StoreFile(ctx context.Context, s *Session, c Cluster, file string, ref client.KeyRef, o client.PutOptions) error {
-	body := s.In
-	size := int64(-1) // unknown
-	if file != "-" {
-		f, n, err := OpenFile(file)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		body = f
-		size = n
+	body, size, err := s.OpenSource(file)
+	if err != nil {
+		return err
 	}
+	defer body.Close()
 	bar := NewProgress(s.Err, size, "put "+ref.Key)
 	defer bar.Close()
 	return PutKey(ctx, c, ref, bar.Reader(body), o)
 }
 
+// OpenSource is OpenFile, except that "-" is standard input.
+func (s *Session) OpenSource(name string) (_ io.ReadCloser, size int64, _ error) {
+	if name == "-" {
+		return io.NopCloser(s.In), -1, nil
+	}
+	return OpenFile(name)
+}
+
+// NotFoundError returns the error for a local file that does not exist.
+func NotFoundError(name string) error { return ozerr.New(FileNotFound, "File not found: %s", name) }
+
 // OpenFile opens a file to copy. size is -1 if it is unknown, as for a pipe.
 func OpenFile(name string) (f *os.File, size int64, err error) {
 	if f, err = os.Open(name); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			err = ozerr.New(FileNotFound, "File not found: %s", name)
+			err = NotFoundError(name)
 		}
 		return nil, 0, err
 	}
@@ -84,9 +98,10 @@ func OpenFile(name string) (f *os.File, size int64, err error) {
 	return f, info.Size(), nil
 }
 
-// FetchKey copies a key to a file, with a progress bar. The file appears only when it is complete. force lets it
-// replace an existing file.
-func FetchKey(ctx context.Context, s *Session, c Cluster, ref client.KeyRef, file string, force bool) error {
+// FetchKey copies a key to a file, which appears only when it is complete. force lets it replace an existing file.
+// meter gets the bytes too. If it is nil, the terminal shows a progress bar.
+func FetchKey(ctx context.Context, s *Session, c Cluster, ref client.KeyRef, file string, force bool,
+	meter io.Writer) error {
 	if _, err := os.Lstat(file); err == nil && !force {
 		return fileExistsError(file)
 	}
@@ -94,11 +109,14 @@ func FetchKey(ctx context.Context, s *Session, c Cluster, ref client.KeyRef, fil
 	if err != nil {
 		return err
 	}
-	bar := NewProgress(s.Err, object.Size, "get "+ref.Key)
-	defer bar.Close()
+	if meter == nil {
+		bar := NewProgress(s.Err, object.Size, "get "+ref.Key)
+		defer bar.Close()
+		meter = bar.Writer(io.Discard)
+	}
 	return WriteFile(file, force, func(w io.Writer) error {
 		const toTheEnd = -1
-		return ReadKey(ctx, c, object, 0, toTheEnd, bar.Writer(w))
+		return ReadKey(ctx, c, object, 0, toTheEnd, io.MultiWriter(w, meter))
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
 // transfer is the common part of -cp and -mv. It calls do with the old and the new name of each key of the sources. The
@@ -13,38 +14,44 @@ import (
 func (f *files) transfer(ctx context.Context, args []string, force bool, do func(from, to client.KeyRef) error) error {
 	sources := args[:len(args)-1]
 	targetArg := args[len(args)-1]
-	return f.eachSource(ctx, sources, func(source file, hasSeveralSources bool) error {
-		if source.Key == "" {
-			return fmt.Errorf("`%s' is not in a bucket", source.location)
-		}
-		target, err := f.target(ctx, targetArg, source.base(), hasSeveralSources)
-		if err == nil && !force {
-			err = f.checkAbsent(ctx, target)
-		}
-		if err != nil {
-			return err
-		}
-
-		sameBucket := source.BucketRef() == target.BucketRef()
-		targetIsInSource := sameBucket && strings.HasPrefix(target.Key+"/", source.Key+"/")
-		if source.folder && targetIsInSource {
-			return fmt.Errorf("`%s' is in `%s'", target, source.location)
-		}
-
-		sourceKeys, prefix, err := f.keysOf(ctx, source)
-		if err != nil {
-			return err
-		}
-		for _, key := range sourceKeys {
-			newKey := target.KeyRef()
-			if source.folder {
-				newKey.Key += "/" + strings.TrimPrefix(key, prefix)
+	destination := f.destination(ctx, targetArg)
+	return f.sideBySide(ctx, f.countFiles(sources), func(g *transfer.Group) error {
+		return f.eachSource(ctx, sources, func(source file, hasSeveralSources bool) error {
+			if source.Key == "" {
+				return fmt.Errorf("`%s' is not in a bucket", source.location)
 			}
-			if err := do(client.KeyRef{BucketRef: source.BucketRef(), Key: key}, newKey); err != nil {
+			target, err := destination(source.base(), hasSeveralSources)
+			if err == nil && !force {
+				err = f.checkFree(ctx, target)
+			}
+			if err != nil {
 				return err
 			}
-		}
-		return nil
+
+			isInSource := func(key string) bool {
+				return source.folder && source.BucketRef() == target.BucketRef() && strings.HasPrefix(key, source.Key+"/")
+			}
+			if isInSource(target.Key + "/") {
+				return fmt.Errorf("`%s' is in `%s'", target, source.location)
+			}
+			jobs := &sourceJobs{files: f, group: g}
+			return f.eachKey(ctx, source, func(key string, size int64) error {
+				from := source.location
+				from.Key = key
+				to := target
+				to.Key += strings.TrimPrefix(key, source.Key)
+				if isInSource(to.Key) { // in "-cp -f a/a .", a/a/a/x would replace a/a/x, perhaps before its turn
+					return fmt.Errorf("`%s' is in `%s'", to, source.location)
+				}
+				if hasSeveralSources && force { // without force, checkFree has kept the sources apart
+					isMarker := strings.HasSuffix(key, "/") && size == 0
+					if isNew, err := f.claim(to, from.String()); !isNew && !isMarker {
+						return err
+					}
+				}
+				return jobs.startWithoutBytes(size, func() error { return do(from.KeyRef(), to.KeyRef()) })
+			})
+		})
 	})
 }
 

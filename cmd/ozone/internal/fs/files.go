@@ -1,17 +1,20 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
 // files is the store as a file system, for one command.
@@ -19,17 +22,28 @@ type files struct {
 	store    cli.Cluster
 	session  *cli.Session
 	verb     string
-	failures int
+	failures atomic.Int64
+
+	status  *cli.StatusLine  // set while transfers run side by side, which print through it
+	targets transfer.Targets // only the goroutine that starts the transfers uses them
 }
 
 // reportFailure prints and counts an error in Hadoop's form. The command goes on with its next path.
 func (f *files) reportFailure(err error) {
-	f.failures++
+	f.failures.Add(1)
+	if errors.Is(err, errReported) {
+		return
+	}
 	message := err.Error()
 	if coded, ok := errors.AsType[*ozerr.Error](err); ok { // Hadoop's messages have no error code, so strip ours
 		message = strings.Replace(message, coded.Error(), coded.Message, 1)
 	}
-	fmt.Fprintf(f.session.Err, "%s: %s\n", f.verb, message)
+	line := fmt.Sprintf("%s: %s\n", f.verb, message)
+	if f.status != nil {
+		_ = f.status.Print(f.session.Err, line) // the exit code reports the failure too
+	} else {
+		fmt.Fprint(f.session.Err, line)
+	}
 }
 
 // each calls do with the files at each of the paths.
@@ -41,16 +55,16 @@ func (f *files) each(ctx context.Context, args []string, do func(file) error) er
 // source, so that the target of a copy must be a folder. A failure is printed, and the other paths follow.
 func (f *files) eachSource(ctx context.Context, args []string, do func(found file, several bool) error) error {
 	for _, arg := range args {
-		found, err := f.expand(ctx, arg)
-		if err != nil {
-			f.reportFailure(err)
-		}
-		mayMatchSeveral := len(found) > 1 || err != nil // after an error, found may be incomplete
-		several := len(args) > 1 || mayMatchSeveral
-		for _, file := range found {
-			if err := do(file, several); err != nil {
+		err := f.expand(ctx, arg, func(found file, isOneOfSeveral bool) error {
+			if err := do(found, isOneOfSeveral || len(args) > 1); err != nil && ctx.Err() == nil {
 				f.reportFailure(err)
 			}
+			return ctx.Err()
+		})
+		if ctx.Err() != nil {
+			break
+		} else if err != nil {
+			f.reportFailure(err)
 		}
 	}
 	return ctx.Err()
@@ -71,6 +85,9 @@ func (f *files) eachLocation(args []string, do func(location) error) {
 	}
 }
 
+// keptEntries is how many entries of a folder a command holds in memory.
+const keptEntries = 10_000
+
 // file is a file or a folder.
 type file struct {
 	location
@@ -80,6 +97,7 @@ type file struct {
 	owner    string
 	replicas int
 	etag     string
+	depth    int // in a walk: 0 for the entries of the walked folder, 1 for theirs, and so on
 }
 
 // stat returns what is at a location.
@@ -139,121 +157,24 @@ func fileOf(p location, o client.ObjectInfo) file {
 	return file{location: p, size: o.Size, modified: o.Modified, owner: o.Owner, replicas: replicas, etag: o.ETag}
 }
 
-// list calls do for everything in a folder, in order of name.
-func (f *files) list(ctx context.Context, p location, do func(file) error) error {
-	return f.listNamed(ctx, p, func() { f.reportFailure(pathError(p, errNoFileName)) }, do)
-}
-
-// listNamed calls do for each entry of the folder dir: for the volumes of the root, the buckets of a volume, or the
-// files and subfolders in a bucket. For an entry whose name would be empty, it calls onUnnamed instead.
-func (f *files) listNamed(ctx context.Context, dir location, onUnnamed func(), do func(file) error) error {
-	switch {
-	case dir.Volume == "":
-		return cli.Volumes(ctx, f.store, "").Each(func(v client.Volume) error {
-			return do(file{location: dir.child(v.Name), folder: true, modified: v.Modified, owner: v.Owner})
-		})
-	case dir.Bucket == "":
-		volume := dir.BucketRef().Volume
-		return cli.Buckets(ctx, f.store, volume, "").Each(func(b client.Bucket) error {
-			return do(file{location: dir.child(b.NameIn(volume)), folder: true, modified: b.Modified, owner: b.Owner})
-		})
-	}
-	return f.listInBucket(ctx, dir, onUnnamed, do)
-}
-
-// listInBucket calls do for each file and subfolder of dir, which is a bucket or a folder in a bucket.
-//
-// Some valid S3 keys give an entry with an empty name, which no path can reach. For those it calls onUnnamed instead.
-func (f *files) listInBucket(ctx context.Context, dir location, onUnnamed func(), do func(file) error) error {
-	prefix := ""
-	if dir.Key != "" {
-		prefix = dir.Key + "/"
-	}
-	return f.keys(ctx, dir, prefix, "/", func(key string, object *client.ObjectInfo) error {
-		if key == prefix {
-			// An empty object "dir/" only marks the folder. With content, it is a file without a name.
-			if object != nil && object.Size != 0 {
-				onUnnamed()
-			}
-			return nil
-		}
-
-		child := dir.child(strings.TrimPrefix(key, prefix))
-		// dir.child drops the trailing slash of a subfolder's name. A key such as "/a" gives the bucket a subfolder
-		// "/", whose name is then empty, so that its path is that of the bucket itself.
-		if child.Key == dir.Key {
-			onUnnamed()
-			return nil
-		}
-		if object == nil { // a common prefix, which is a subfolder
-			return do(file{location: child, folder: true})
-		}
-		return do(fileOf(child, *object))
-	})
-}
-
-// keys lists a prefix in p's bucket, and calls do for each key and each common prefix (subfolder), in order. For a
-// common prefix, the ObjectInfo is nil.
-func (f *files) keys(ctx context.Context, p location, prefix, delimiter string,
-	do func(string, *client.ObjectInfo) error) error {
-	after := ""
-	for {
-		page, err := f.store.ListObjects(ctx, p.BucketRef(),
-			client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, Limit: cli.ListPage})
-		if err != nil {
-			return err
-		}
-		if err := eachInOrder(page, do); err != nil {
-			return err
-		}
-		if !page.Truncated {
-			return nil
-		}
-		after = page.Next
-	}
-}
-
-// eachInOrder calls do for each object and each folder (common prefix) of a page, in the order of their names. Both
-// lists are sorted already, so it merges them. For a folder, the ObjectInfo is nil.
-func eachInOrder(page client.Listing, do func(string, *client.ObjectInfo) error) error {
-	folders := page.CommonPrefixes
-	for _, object := range page.Objects {
-		for len(folders) > 0 && folders[0] < object.Key {
-			if err := do(folders[0], nil); err != nil {
-				return err
-			}
-			folders = folders[1:]
-		}
-		if err := do(object.Key, &object); err != nil {
-			return err
-		}
-	}
-	for _, folder := range folders {
-		if err := do(folder, nil); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// expand returns the files and folders that an argument names. If nothing has exactly that name, the last part of the
-// path may be a pattern with *, ? or [].
-func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
+// expand calls do for the files and folders that an argument names. If nothing has exactly that name, the last part of
+// the path may be a pattern with *, ? or []. isOneOfSeveral says that the pattern may have other matches.
+func (f *files) expand(ctx context.Context, arg string, do func(found file, isOneOfSeveral bool) error) error {
 	loc, err := parse(arg)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
 	exactMatch, statErr := f.statAsWritten(ctx, loc, arg)
 	switch {
 	case statErr == nil:
-		return []file{exactMatch}, nil
+		return do(exactMatch, false)
 	case errors.Is(statErr, errNotFound) && hasUnsupportedPattern(loc):
-		return nil, pathError(loc, errPattern)
+		return pathError(loc, errPattern)
 	case strings.ContainsAny(loc.base(), "*?["):
-		return f.glob(ctx, loc)
+		return f.glob(ctx, loc, do)
 	}
-	return nil, statErr
+	return statErr
 }
 
 // hasUnsupportedPattern reports whether a path has a pattern that Hadoop expands, but we do not: alternatives such as
@@ -264,9 +185,8 @@ func hasUnsupportedPattern(loc location) bool {
 	return hasAlternatives || strings.Contains(loc.parent().String(), "*")
 }
 
-// glob returns the files and folders that match a path whose last part is a pattern. It fails if nothing matches. If
-// the listing fails, it returns the matches so far along with the error.
-func (f *files) glob(ctx context.Context, loc location) ([]file, error) {
+// glob calls do for the files and folders that match a path whose last part is a pattern. It fails if nothing matches.
+func (f *files) glob(ctx context.Context, loc location, do func(found file, isOneOfSeveral bool) error) error {
 	dir := loc.parent()
 	pattern := loc.base()
 
@@ -278,21 +198,32 @@ func (f *files) glob(ctx context.Context, loc location) ([]file, error) {
 			f.reportFailure(pathError(dir, errNoFileName))
 		}
 	}
-	var matches []file
-	err := f.listNamed(ctx, dir, reportUnnamed, func(entry file) error {
-		isMatch, err := path.Match(pattern, entry.base())
-		if isMatch {
-			matches = append(matches, entry)
+	// Matches wait, because do may add to the folder that is being listed, but not more of them than fit in memory.
+	var waiting []file
+	matches := 0
+	flush := func(isOneOfSeveral bool) error {
+		for ; len(waiting) > 0; waiting = waiting[1:] {
+			if err := do(waiting[0], isOneOfSeveral); err != nil {
+				waiting = nil
+				return err
+			}
 		}
-		return err
+		return nil
+	}
+	err := f.listNamed(ctx, dir, reportUnnamed, func(entry file) error {
+		if isMatch, err := path.Match(pattern, entry.base()); !isMatch {
+			return err
+		}
+		matches++
+		if waiting = append(waiting, entry); len(waiting) < keptEntries {
+			return nil
+		}
+		return flush(true)
 	})
-	if err != nil {
-		return matches, asNotFound(loc, err)
+	if err == nil && matches == 0 {
+		return pathError(loc, errNotFound)
 	}
-	if len(matches) == 0 {
-		return nil, pathError(loc, errNotFound)
-	}
-	return matches, nil
+	return cmp.Or(flush(matches > 1 || err != nil), asNotFound(loc, err)) // after an error, matches may be missing
 }
 
 // statAsWritten looks up a path exactly as the user has typed it. cleaned is the parsed form of the same path, without
@@ -312,17 +243,4 @@ func (f *files) statAsWritten(ctx context.Context, cleaned location, typed strin
 		}
 	}
 	return lookUp(ctx, cleaned)
-}
-
-// walk calls do for a file, or for everything below a folder.
-func (f *files) walk(ctx context.Context, from file, do func(file) error) error {
-	if !from.folder {
-		return do(from)
-	}
-	return f.list(ctx, from.location, func(entry file) error {
-		if err := do(entry); err != nil || !entry.folder {
-			return err
-		}
-		return f.walk(ctx, entry, do)
-	})
 }

@@ -219,6 +219,7 @@ func run(ctx context.Context, s *cli.Session, name string, args []string) error 
 	if err != nil {
 		return err
 	}
+	defer s.LimitMemory(ctx)()
 	return s.WithCluster(ctx, host, func(ctx context.Context, c cli.Cluster) error {
 		f := &files{store: c, session: s, verb: name}
 		// A verb such as -test answers with an exit code alone. Other errors are printed, and counted in f.failures.
@@ -229,7 +230,7 @@ func run(ctx context.Context, s *cli.Session, name string, args []string) error 
 		if err != nil {
 			f.reportFailure(err)
 		}
-		if f.failures > 0 {
+		if f.failures.Load() > 0 {
 			return cli.ExitCode(1)
 		}
 		return nil

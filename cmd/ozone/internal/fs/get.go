@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
 func printWhole(ctx context.Context, f *files, _ flags, args []string) error {
@@ -52,21 +53,20 @@ func get(ctx context.Context, f *files, given flags, args []string) error {
 	}
 	info, err := os.Stat(target)
 	targetIsFolder := err == nil && info.IsDir()
-	return f.eachSource(ctx, args, func(found file, several bool) error {
-		if several && !targetIsFolder { // several sources need an existing folder
-			return pathError(target, errNotFound)
-		}
-		to := target
-		if targetIsFolder {
-			if !filepath.IsLocal(found.base()) { // a key can end with ".."
-				return outsideError(found, target)
+	return f.sideBySide(ctx, f.countFiles(args), func(g *transfer.Group) error {
+		return f.eachSource(ctx, args, func(found file, several bool) error {
+			if several && !targetIsFolder { // several sources need an existing folder
+				return pathError(target, errNotFound)
 			}
-			to = filepath.Join(target, found.base())
-		}
-		if !found.folder {
-			return f.fetch(ctx, found, to, given.has("f"))
-		}
-		return f.fetchFolder(ctx, found, to, given.has("f"))
+			to := target
+			if targetIsFolder {
+				if !filepath.IsLocal(found.base()) { // a key can end with ".."
+					return outsideError(found, target)
+				}
+				to = filepath.Join(target, found.base())
+			}
+			return f.fetchAll(ctx, &sourceJobs{files: f, group: g}, found, to, given.has("f"))
+		})
 	})
 }
 
@@ -75,34 +75,37 @@ func outsideError(entry file, folder string) error {
 	return fmt.Errorf("`%s' would be a file outside of %s", entry.location, folder)
 }
 
-// fetchFolder copies everything below a folder into the local folder "to". force lets it replace existing files.
-func (f *files) fetchFolder(ctx context.Context, folder file, to string, force bool) error {
-	if err := os.MkdirAll(to, 0o777); err != nil {
+// fetchAll copies a file, or everything below a folder, to the local path "to". force lets it replace existing files.
+// Each file appears when it is complete.
+func (f *files) fetchAll(ctx context.Context, jobs *sourceJobs, source file, to string, force bool) error {
+	fetch := func(entry file, local string) error {
+		// The keys a/b and a//b have the same local file. Even with -f, one must not overwrite the other.
+		if entry.folder {
+			if f.targets.Has(local) {
+				return pathError(local, errNoFolder)
+			}
+			return os.MkdirAll(local, 0o777)
+		}
+		if isNew, err := f.claim(local, entry.String()); !isNew {
+			return err
+		}
+		return jobs.start(entry.size, func(meter *transfer.Meter) error {
+			err := cli.FetchKey(ctx, f.session, f.store, entry.KeyRef(), local, force, meter)
+			if errors.Is(err, cli.FileExists) {
+				return pathError(local, errExists)
+			}
+			return asNotFound(entry.location, err)
+		})
+	}
+	if err := fetch(source, to); err != nil || !source.folder {
 		return err
 	}
-	// The keys a/b and a//b have the same local file. Even with -f, one must not overwrite the other.
-	fetched := map[string]bool{}
-	return f.walk(ctx, folder, func(entry file) error {
-		name := strings.TrimPrefix(entry.String(), folder.String())
+	return f.walk(ctx, source, func(entry file) error {
+		name := strings.TrimPrefix(entry.String(), source.String())
 		// A key with ".." must not lead out of the local folder. Join removes the slash with which name may begin.
 		if !filepath.IsLocal(filepath.FromSlash(path.Join(".", name))) {
 			return outsideError(entry, to)
 		}
-		local := filepath.Join(to, filepath.FromSlash(name))
-		if entry.folder {
-			return os.MkdirAll(local, 0o777)
-		}
-		mayReplace := force && !fetched[local]
-		fetched[local] = true
-		return f.fetch(ctx, entry, local, mayReplace)
+		return fetch(entry, filepath.Join(to, filepath.FromSlash(name)))
 	})
-}
-
-// fetch writes a file, which appears when it is complete.
-func (f *files) fetch(ctx context.Context, from file, to string, force bool) error {
-	err := cli.FetchKey(ctx, f.session, f.store, from.KeyRef(), to, force)
-	if errors.Is(err, cli.FileExists) {
-		return pathError(to, errExists)
-	}
-	return asNotFound(from.location, err)
 }

@@ -36,27 +36,36 @@ func list(ctx context.Context, f *files, given flags, args []string) error {
 
 // listFolder prints the entries of a folder: with -R also those of its subfolders, with -C only their paths.
 func (f *files) listFolder(ctx context.Context, folder file, given flags) error {
-	var entries []file // Hadoop shows their number first
+	show := func(entry file) error { return f.show(entry, given) }
+	switch {
+	case given.has("R"):
+		return asNotFound(folder.location, f.walk(ctx, folder, show))
+	case given.has("C"):
+		return asNotFound(folder.location, f.list(ctx, folder.location, show))
+	}
+
+	// Hadoop shows the number of entries first. A folder with too many to keep is listed a second time.
+	var entries []file
+	count := 0
 	err := f.list(ctx, folder.location, func(entry file) error {
-		entries = append(entries, entry)
+		if count++; count <= keptEntries {
+			entries = append(entries, entry)
+		}
 		return nil
 	})
-	if err != nil {
+	if err != nil || count == 0 {
 		return asNotFound(folder.location, err)
 	}
-	if len(entries) > 0 && !given.hasAny("R", "C") {
-		if err := f.session.Printf("Found %d items\n", len(entries)); err != nil {
-			return err
-		}
+	if err := f.session.Printf("Found %d items\n", count); err != nil {
+		return err
+	}
+	if count > len(entries) {
+		alreadyReported := func() {}
+		return asNotFound(folder.location, f.listNamed(ctx, folder.location, alreadyReported, show))
 	}
 	for _, entry := range entries {
-		if err := f.show(entry, given); err != nil {
+		if err := show(entry); err != nil {
 			return err
-		}
-		if entry.folder && given.has("R") {
-			if err := f.listFolder(ctx, entry, given); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
@@ -85,20 +94,35 @@ func (f *files) show(entry file, given flags) error {
 
 // diskUsage prints the size of each entry of a folder, without and with replicas; with -s, of the folder as a whole.
 func diskUsage(ctx context.Context, f *files, given flags, args []string) error {
-	show := func(entry file) error {
+	return f.each(ctx, args, func(found file) error {
+		perEntry := found.folder && !given.has("s")
+		var summed *location // what size and stored are the sums of
 		var size, stored int64
-		err := f.walk(ctx, entry, func(e file) error {
+		if !perEntry {
+			summed = &found.location
+		}
+		show := func() error {
+			if summed == nil {
+				return nil
+			}
+			return f.session.Printf("%s  %s  %s\n", given.bytesOf(size), given.bytesOf(stored), summed)
+		}
+		err := f.walk(ctx, found, func(e file) error {
+			if perEntry && e.depth == 0 {
+				if err := show(); err != nil {
+					return err
+				}
+				summed = &e.location
+				size, stored = 0, 0
+			}
 			size += e.size
 			stored += e.size * int64(e.replicas)
 			return nil
 		})
-		return f.session.PrintIfOK(err, "%s  %s  %s\n", given.bytesOf(size), given.bytesOf(stored), entry.location)
-	}
-	return f.each(ctx, args, func(found file) error {
-		if !found.folder || given.has("s") {
-			return show(found)
+		if err != nil {
+			return err
 		}
-		return f.list(ctx, found.location, show)
+		return show()
 	})
 }
 

@@ -3,186 +3,219 @@ package fs
 import (
 	"context"
 	"errors"
+	"io"
 	iofs "io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
-func makeFolders(ctx context.Context, f *files, given flags, args []string) error {
-	withParents := given.has("p")
-	f.eachLocation(args, func(p location) error { return f.makeFolder(ctx, p, withParents) })
-	return nil // eachLocation has reported any failures
-}
-
-// makeFolder creates a volume, a bucket, or the empty key of a folder. With parents, as in "mkdir -p", it also creates
-// the folders above, and accepts a folder that exists.
-func (f *files) makeFolder(ctx context.Context, p location, parents bool) error {
-	found, err := f.stat(ctx, p)
-	switch {
-	case err == nil && !parents:
-		return pathError(p, errExists)
-	case err == nil && !found.folder:
-		return pathError(p, errNoFolder)
-	case err == nil:
-		return nil
-	case !errors.Is(err, errNotFound):
-		return err
-	}
-	if err := f.ensureParent(ctx, p, parents); err != nil {
-		return err
-	}
-	return f.createFolder(ctx, p)
-}
-
-// ensureParent returns an error unless the folder above p exists. With create, it creates that folder if necessary.
-func (f *files) ensureParent(ctx context.Context, p location, create bool) error {
-	if create {
-		const withParents = true
-		return f.makeFolder(ctx, p.parent(), withParents)
-	}
-	found, err := f.stat(ctx, p.parent())
-	if err == nil && !found.folder {
-		return pathError(p.parent(), errNoFolder)
-	}
-	return err
-}
-
-// createFolder creates a volume, a bucket, or an empty key such as "dir/", depending on the depth of p.
-func (f *files) createFolder(ctx context.Context, p location) error {
-	switch {
-	case p.Bucket == "":
-		return f.store.CreateVolume(ctx, p.Volume, "")
-	case p.Key == "":
-		b, err := f.store.CreateBucket(ctx, client.CreateBucketOptions{Volume: p.Volume, Bucket: p.Bucket,
-			S3: p.Volume == cli.S3Volume})
-		if err == nil {
-			cli.WarnIfHiddenFromS3(f.session.Err, b)
+// destination returns a function that says where the copy of the file called name goes. If targetArg is a folder or
+// ends with a slash, the copy goes into that folder. Otherwise targetArg is the path of the copy itself.
+func (f *files) destination(ctx context.Context, targetArg string) func(name string, several bool) (location, error) {
+	target, parseErr := parse(targetArg)
+	stat := sync.OnceValues(func() (file, error) { return f.stat(ctx, target) })
+	return func(name string, severalSources bool) (location, error) {
+		if parseErr != nil {
+			return target, parseErr
 		}
-		return err
+		dest := target
+		found, err := stat()
+		isFolder := err == nil && found.folder
+		switch {
+		case isFolder || strings.HasSuffix(targetArg, "/"): // a trailing slash decides, whatever stat has returned
+			dest = dest.child(name)
+		case err != nil && !errors.Is(err, errNotFound):
+			return dest, err
+		case severalSources: // they need a folder, and there is no folder of this name
+			return dest, pathError(dest, errNotFound)
+		}
+		if dest.Key == "" {
+			return dest, errTooHigh // a file needs a bucket above it
+		}
+		return dest, nil
 	}
-	ref := p.KeyRef()
-	ref.Key += "/"
-	return cli.PutKey(ctx, f.store, ref, strings.NewReader(""), client.PutOptions{})
 }
 
-// target returns the destination for a copy of the file called name. If targetArg is a folder or ends with a slash, the
-// copy goes into that folder. Otherwise targetArg is the path of the copy itself.
-func (f *files) target(ctx context.Context, targetArg, name string, severalSources bool) (location, error) {
-	dest, err := parse(targetArg)
-	if err != nil {
-		return dest, err
-	}
-	found, err := f.stat(ctx, dest)
-	isFolder := err == nil && found.folder
-	switch {
-	case isFolder || strings.HasSuffix(targetArg, "/"): // a trailing slash decides, whatever stat has returned
-		dest = dest.child(name)
-	case err != nil && !errors.Is(err, errNotFound):
-		return dest, err
-	case severalSources: // they need a folder, and there is no folder of this name
-		return dest, pathError(dest, errNotFound)
-	}
-	if dest.Key == "" {
-		return dest, errTooHigh // a file needs a bucket above it
-	}
-	return dest, nil
-}
-
-// checkAbsent returns an error if there is something at a location.
-func (f *files) checkAbsent(ctx context.Context, p location) error {
+// checkFree returns an error if there is something at a location, or if an earlier source is on its way there.
+func (f *files) checkFree(ctx context.Context, p location) error {
 	_, err := f.stat(ctx, p)
 	if err == nil {
 		return pathError(p, errExists)
 	}
-	if errors.Is(err, errNotFound) {
-		return nil
+	if !errors.Is(err, errNotFound) {
+		return err
 	}
-	return err
+	if f.targets.Claim(p.String(), "") != transfer.Granted {
+		return pathError(p, errExists)
+	}
+	return nil
 }
 
 // put implements -put: it stores local files and folders at the last path. Only with -f does it overwrite.
 func put(ctx context.Context, f *files, given flags, args []string) error {
 	sources := args[:len(args)-1]
-	to := args[len(args)-1]
-	storeAs := func(source, name string) error {
-		p, err := f.target(ctx, to, name, len(sources) > 1)
-		if err != nil {
-			return err
-		}
-		if !given.has("f") {
-			if err := f.checkAbsent(ctx, p); err != nil {
-				return err
-			}
-		}
-		return f.storeAll(ctx, source, p)
+	for i := range sources {
+		sources[i] = strings.TrimPrefix(sources[i], "file://")
 	}
-	for _, source := range sources {
-		source = strings.TrimPrefix(source, "file://")
+	hasSeveralSources := len(sources) > 1
+	destination := f.destination(ctx, args[len(args)-1])
+	isBucketChecked := false
+	store := func(jobs *sourceJobs, source string) error {
 		// The copy is named after the source. For a source such as ".", only the absolute path has that name.
 		absolute, err := filepath.Abs(source)
 		if err != nil {
 			return err
 		}
-		if err := storeAs(source, filepath.Base(absolute)); err != nil {
-			f.reportFailure(err)
+		p, err := destination(filepath.Base(absolute), hasSeveralSources)
+		if err == nil && !given.has("f") {
+			err = f.checkFree(ctx, p)
 		}
-	}
-	return nil
-}
-
-// storeAll stores a file, or everything in a folder.
-func (f *files) storeAll(ctx context.Context, source string, p location) error {
-	info, err := os.Stat(source)
-	isFolder := err == nil && info.IsDir()
-	if source == "-" || !isFolder { // "-" is standard input; storeFile also reports a missing file
-		return f.storeFile(ctx, source, p)
-	}
-	return filepath.WalkDir(source, func(name string, e iofs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		inside, err := filepath.Rel(source, name)
-		if err != nil {
+		info, err := os.Stat(source)
+		switch {
+		case source == "-": // standard input
+			info = nil
+		case errors.Is(err, iofs.ErrNotExist):
+			return pathError(source, errNotFound)
+		case err != nil:
 			return err
 		}
-		at := p
-		if inside != "." {
-			at = p.child(filepath.ToSlash(inside))
-		}
-		if e.IsDir() {
-			const withParents = true
-			return f.makeFolder(ctx, at, withParents)
-		}
-		if e.Type()&(iofs.ModeNamedPipe|iofs.ModeDevice) != 0 {
-			f.reportFailure(pathError(name, errSpecialFile)) // reading it might never end
-			return nil
-		}
-		return f.storeFile(ctx, name, at)
-	})
-}
 
-func (f *files) storeFile(ctx context.Context, source string, p location) error {
-	err := cli.StoreFile(ctx, f.session, f.store, source, p.KeyRef(), client.PutOptions{})
-	if errors.Is(err, cli.FileNotFound) {
-		return pathError(source, errNotFound)
+		u := upload{files: f, jobs: jobs, mayShareTargets: hasSeveralSources && given.has("f")}
+		isFolder := info != nil && info.IsDir()
+		if isFolder {
+			if err := u.makeTop(ctx, p); err != nil {
+				return err
+			}
+		}
+		if !isBucketChecked {
+			if err := cli.CheckUnencrypted(ctx, f.store, p.BucketRef(), "" /* expectedOwner */); err != nil {
+				return asNotFound(p, err)
+			}
+			isBucketChecked = true
+		}
+		if isFolder {
+			return u.storeFolder(ctx, source, p)
+		}
+		return u.storeFile(ctx, source, info, p)
 	}
-	return asNotFound(p, err)
+	return f.sideBySide(ctx, countLocalFiles(sources), func(g *transfer.Group) error {
+		for _, source := range sources {
+			if err := store(&sourceJobs{files: f, group: g}, source); ctx.Err() != nil {
+				break
+			} else if err != nil {
+				f.reportFailure(err)
+			}
+		}
+		return nil
+	})
 }
 
-// touch implements -touch: it creates an empty key at each path where nothing exists.
-func touch(ctx context.Context, f *files, given flags, args []string) error {
-	f.eachLocation(args, func(p location) error {
-		if _, err := f.stat(ctx, p); !errors.Is(err, errNotFound) {
-			return err // an existing key keeps its date, which is that of its bytes
+// countLocalFiles returns a counter of the files at or below the paths.
+func countLocalFiles(paths []string) cli.Counter {
+	return func(ctx context.Context, add func(int64)) error {
+		for _, path := range paths {
+			info, err := os.Stat(path)
+			if err == nil && !info.IsDir() {
+				add(info.Size())
+			} else if err == nil {
+				err = transfer.Walk(ctx, path, func(_ string, info iofs.FileInfo, problem error) error {
+					if problem == nil && info.Mode().IsRegular() {
+						add(info.Size())
+					}
+					return nil
+				})
+			}
+			if err != nil {
+				return err
+			}
 		}
-		if given.has("c") { // -c: do not create
+		return nil
+	}
+}
+
+// upload stores one source of -put.
+type upload struct {
+	*files
+	jobs            *sourceJobs
+	mayShareTargets bool   // with another source, unless each file claims its own
+	newPrefix       string // of the last folder that did not exist, below which nothing needs to be looked up
+}
+
+// makeTop creates the folder for a source, and those above it.
+func (u *upload) makeTop(ctx context.Context, p location) error {
+	if _, err := u.stat(ctx, p); errors.Is(err, errNotFound) {
+		u.newPrefix = p.Key + "/"
+	}
+	const withParents = true
+	return u.makeFolder(ctx, p, withParents)
+}
+
+// storeFolder stores everything in the local folder source at p. Each new subfolder gets its empty key.
+func (u *upload) storeFolder(ctx context.Context, source string, p location) error {
+	return transfer.Walk(ctx, source, func(name string, info iofs.FileInfo, problem error) error {
+		local := filepath.Join(source, name)
+		at := p.child(name)
+		switch {
+		case errors.Is(problem, iofs.ErrNotExist):
+			u.reportFailure(pathError(local, errNotFound))
+			return nil
+		case problem != nil:
+			u.reportFailure(pathError(local, problem))
+			return nil
+		case info.Mode().IsRegular():
+			return u.storeFile(ctx, local, info, at)
+		case !info.IsDir():
+			u.reportFailure(pathError(local, errSpecialFile)) // reading it might never end
 			return nil
 		}
-		return asNotFound(p, cli.PutKey(ctx, f.store, p.KeyRef(), strings.NewReader(""), client.PutOptions{}))
+
+		if u.newPrefix == "" || !strings.HasPrefix(at.Key, u.newPrefix) {
+			found, err := u.stat(ctx, at)
+			if err == nil && !found.folder {
+				return pathError(at, errNoFolder)
+			} else if !errors.Is(err, errNotFound) {
+				return err
+			}
+			u.newPrefix = at.Key + "/"
+		}
+		marker := at.KeyRef()
+		marker.Key += "/"
+		u.jobs.group.Progress.Total.Add(1) // the counter knows only files
+		return u.jobs.start(0, func(*transfer.Meter) error {
+			return cli.PutUnencrypted(ctx, u.store, marker, strings.NewReader(""), client.PutOptions{Size: 1})
+		})
 	})
-	return nil // eachLocation has reported any failures
+}
+
+// storeFile starts the upload of a file. info is nil for standard input.
+func (u *upload) storeFile(ctx context.Context, source string, info iofs.FileInfo, p location) error {
+	if u.mayShareTargets {
+		if isNew, err := u.claim(p, source); !isNew {
+			return err
+		}
+	}
+	listedSize := int64(transfer.UnknownSize)
+	if info != nil && info.Mode().IsRegular() {
+		listedSize = info.Size()
+	}
+	return u.jobs.start(listedSize, func(meter *transfer.Meter) error {
+		body, size, err := u.session.OpenSource(source)
+		if errors.Is(err, cli.FileNotFound) {
+			return pathError(source, errNotFound)
+		} else if err != nil {
+			return err
+		}
+		defer body.Close()
+		o := client.PutOptions{Size: size}
+		return asNotFound(p, cli.PutUnencrypted(ctx, u.store, p.KeyRef(), io.TeeReader(body, meter), o))
+	})
 }

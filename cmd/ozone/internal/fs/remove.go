@@ -6,46 +6,54 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
-// keysOf returns the names of the keys of a file or a folder, and their common prefix.
-func (f *files) keysOf(ctx context.Context, from file) (names []string, prefix string, err error) {
+// eachKey calls do with each key of a file or a folder, and its size. These include the keys that mark folders.
+func (f *files) eachKey(ctx context.Context, from file, do func(key string, size int64) error) error {
 	if !from.folder {
-		return []string{from.Key}, from.Key, nil
+		return do(from.Key, from.size)
 	}
-	prefix = from.Key + "/"
-	err = f.keys(ctx, from.location, prefix, "", func(name string, _ *client.ObjectInfo) error {
-		names = append(names, name)
-		return nil
+	return f.keys(ctx, from.location, from.Key+"/", "", func(key string, object *client.ObjectInfo) error {
+		return do(key, object.Size)
 	})
-	return names, prefix, err
 }
 
 // remove implements -rm. With -f, a missing path is no error.
 func remove(ctx context.Context, f *files, given flags, args []string) error {
+	// Files are deleted side by side. A folder goes page by page, and may ask a question first.
+	var printing sync.Mutex
+	removeOne := func(entry file) error {
+		err := f.remove(ctx, entry, given)
+		printing.Lock()
+		defer printing.Unlock()
+		if err != nil {
+			f.reportFailure(err)
+			return nil
+		}
+		return f.session.Printf("Deleted %s\n", entry.location)
+	}
 	for _, arg := range args {
-		found, err := f.expand(ctx, arg)
+		err := transfer.Run(ctx, new(transfer.Progress), func(g *transfer.Group) error {
+			return f.expand(ctx, arg, func(found file, _ bool) error {
+				// expand falls back to a/b if the key a//b does not exist. But those are different keys, and a
+				// deletion must not hit one that the user has not named.
+				switch {
+				case isRespelled(arg, found):
+					return pathError(arg, errRespelled)
+				case found.folder:
+					return removeOne(found)
+				}
+				return g.Go(0, 0, func(*transfer.Meter) error { return removeOne(found) })
+			})
+		})
 		isIgnored := given.has("f") && errors.Is(err, errNotFound)
 		if err != nil && !isIgnored {
 			f.reportFailure(err)
-		}
-		// expand falls back to a/b if the key a//b does not exist. But those are different keys, and a deletion must
-		// not hit one that the user has not named.
-		if len(found) > 0 && isRespelled(arg, found[0]) {
-			f.reportFailure(pathError(arg, errRespelled))
-			continue
-		}
-		for _, entry := range found {
-			if err := f.remove(ctx, entry, given); err != nil {
-				f.reportFailure(err)
-				continue
-			}
-			if err := f.session.Printf("Deleted %s\n", entry.location); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
@@ -74,34 +82,31 @@ func (f *files) remove(ctx context.Context, entry file, given flags) error {
 	case entry.folder && !given.hasAny("r", "R"):
 		return pathError(entry.location, errFolder)
 	}
-	names, _, err := f.keysOf(ctx, entry)
+	if given.has("safely") {
+		count := 0
+		if err := f.eachKey(ctx, entry, func(string, int64) error { count++; return nil }); err != nil {
+			return err
+		}
+		if count > safeLimit {
+			fmt.Fprintf(f.session.Err, "Proceed deleting %d files? (Y or N) ", count)
+			if answer := strings.ToLower(f.session.ReadAnswer()); answer != "y" && answer != "yes" {
+				return pathError(entry.location, errAborted)
+			}
+		}
+	}
+
+	var doomed []client.DeleteKey
+	err := f.eachKey(ctx, entry, func(key string, _ int64) error {
+		if doomed = append(doomed, client.DeleteKey{Key: key}); len(doomed) < cli.ListPage {
+			return nil
+		}
+		defer func() { doomed = nil }()
+		return cli.DeleteKeys(ctx, f.store, entry.BucketRef(), doomed)
+	})
 	if err != nil {
 		return err
 	}
-	if given.has("safely") && len(names) > safeLimit {
-		fmt.Fprintf(f.session.Err, "Proceed deleting %d files? (Y or N) ", len(names))
-		if answer := strings.ToLower(f.session.ReadAnswer()); answer != "y" && answer != "yes" {
-			return pathError(entry.location, errAborted)
-		}
-	}
-	return f.deleteKeys(ctx, entry.BucketRef(), names)
-}
-
-func (f *files) deleteKeys(ctx context.Context, ref client.BucketRef, names []string) error {
-	for page := range slices.Chunk(names, cli.ListPage) {
-		doomed := make([]client.DeleteKey, len(page))
-		for i, name := range page {
-			doomed[i].Key = name
-		}
-		results, err := f.store.DeleteObjects(ctx, ref, doomed, "" /* expectedOwner */)
-		for _, r := range results {
-			err = errors.Join(err, r.Err)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cli.DeleteKeys(ctx, f.store, entry.BucketRef(), doomed)
 }
 
 // removeFolders implements -rmdir: it deletes empty folders inside of buckets, but no buckets or volumes.
@@ -110,18 +115,17 @@ func removeFolders(ctx context.Context, f *files, given flags, args []string) er
 		if !found.folder || found.Key == "" {
 			return pathError(found.location, errNoFolder)
 		}
-		names, prefix, err := f.keysOf(ctx, found)
-		if err != nil {
+		marker := found.Key + "/"
+		page, err := f.store.ListObjects(ctx, found.BucketRef(), client.ListOptions{Prefix: marker, Limit: 2})
+		if err != nil || len(page.Objects) == 0 {
 			return err
 		}
-		// The key that equals the prefix is the folder itself.
-		hasEntries := slices.ContainsFunc(names, func(name string) bool { return name != prefix })
-		if hasEntries {
+		if slices.ContainsFunc(page.Objects, func(o client.ObjectInfo) bool { return o.Key != marker }) {
 			if given.has("ignore-fail-on-non-empty") {
 				return nil
 			}
 			return pathError(found.location, errNotEmpty)
 		}
-		return f.deleteKeys(ctx, found.BucketRef(), names)
+		return cli.DeleteKeys(ctx, f.store, found.BucketRef(), []client.DeleteKey{{Key: marker}})
 	})
 }

@@ -40,7 +40,7 @@ the last part of the key's name; "-" is standard output. An existing file is kep
 				}
 				file = filepath.Join(file, base)
 			}
-			return cli.FetchKey(ctx, s, c, a.KeyRef(), file, force)
+			return cli.FetchKey(ctx, s, c, a.KeyRef(), file, force, nil /* meter */)
 		}),
 	}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "overwrite an existing file")

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/minio/image/curl"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/minio/image/shell"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/minio/mc"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 )
 
 // Run runs the program with that name and returns its exit code. ok is false if there is no such program.
@@ -34,6 +35,7 @@ func Run(name string, args []string) (code int, ok bool) {
 	case name == "curl":
 		return curl.Main(ctx, args, os.Stdout, os.Stderr), true
 	case name == "mc":
+		defer memory.LimitCommand(ctx)()
 		return mc.Main(ctx, args, os.Stdin, os.Stdout, os.Stderr, os.Getenv), true
 	case shell.HasTool(name):
 		return shell.RunTool(ctx, name, args), true

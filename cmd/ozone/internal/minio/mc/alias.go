@@ -22,6 +22,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/storeurl"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 	"github.com/mini-ozone/mini-ozone/internal/usertext"
 )
 
@@ -152,6 +153,7 @@ func (s *session) connect(a alias, retries int) (*minio.Client, error) {
 	if transport.TLSClientConfig, err = s.tlsConfig(); err != nil {
 		return nil, err
 	}
+	transport.MaxIdleConnsPerHost = 2 * transfer.AtOnce // a copy may use one connection to read, and one to write
 	lookup := minio.BucketLookupAuto
 	switch style {
 	case "on":
@@ -161,7 +163,8 @@ func (s *session) connect(a alias, retries int) (*minio.Client, error) {
 	}
 	return minio.New(u.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(a.AccessKey, a.SecretKey, a.SessionToken), Secure: u.Scheme == "https",
-		Transport: conditionalWrites{rewinding{transport, s.rewindsTo, a}}, BucketLookup: lookup, MaxRetries: retries,
+		Transport:    conditionalWrites{rewinding{patientWithCopies(transport), s.rewindsTo, a}},
+		BucketLookup: lookup, MaxRetries: retries,
 	})
 }
 

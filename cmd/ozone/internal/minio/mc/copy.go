@@ -1,72 +1,21 @@
 package mc
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path"
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
-
-// putOptions are the flags for new objects.
-type putOptions struct {
-	attributes, tags []string
-	storageClass     string
-}
-
-func (o *putOptions) addFlags(f *pflag.FlagSet) {
-	f.StringArrayVar(&o.attributes, "attr", nil, "`metadata` of the objects: Name1=value1;Name2=\"a;b\"")
-	f.StringArrayVar(&o.tags, "tags", nil, "`tags` of the objects: key1=value1&key2=value2")
-	f.StringVar(&o.storageClass, "storage-class", "", "storage `class` of the objects")
-}
-
-// parse turns the flags into the options of an upload. --attr has the form "Cache-Control=no-cache;color=red".
-func (o *putOptions) parse() (minio.PutObjectOptions, error) {
-	p := minio.PutObjectOptions{StorageClass: o.storageClass, UserMetadata: map[string]string{}}
-	attributes, err := parseAttributes(o.attributes...)
-	if err != nil {
-		return p, fmt.Errorf("--attr: %w", err)
-	}
-	for name, value := range attributes {
-		if isStandard := setHeader(&p, name, value); !isStandard {
-			p.UserMetadata[name] = value
-		}
-	}
-	if len(o.tags) == 0 {
-		return p, nil
-	}
-	const isObject = true
-	set, err := parseTags(strings.Join(o.tags, "&"), isObject)
-	if err != nil {
-		return p, fmt.Errorf("--tags has the form key1=value1&key2=value2, without quotes in it: %w", err)
-	}
-	p.UserTags = set.ToMap()
-	return p, nil
-}
-
-// headers are the standard headers of objects.
-var headers = [...]string{"Content-Type", "Cache-Control", "Content-Disposition", "Content-Encoding",
-	"Content-Language"}
-
-// setHeader sets a standard header, and reports whether name is one.
-func setHeader(o *minio.PutObjectOptions, name, value string) bool {
-	// The fields are in the same order as their names in headers.
-	fields := [len(headers)]*string{&o.ContentType, &o.CacheControl, &o.ContentDisposition, &o.ContentEncoding,
-		&o.ContentLanguage}
-	for i, header := range headers {
-		if strings.EqualFold(name, header) {
-			*fields[i] = value
-			return true
-		}
-	}
-	return false
-}
 
 // copyFlags holds the flags of "cp".
 type copyFlags struct {
@@ -91,7 +40,7 @@ func (s *session) newCopyCommand() *cobra.Command {
 	return s.withRewind(s.withVersion(cmd), exceptLastPath)
 }
 
-// runCopy checks the flags of "cp", and copies each source to targetPath. It stops at the first failure.
+// runCopy checks the flags of "cp", and copies each source to targetPath.
 func (s *session) runCopy(ctx context.Context, sources []string, targetPath string, flags *copyFlags) error {
 	options, err := flags.put.parse()
 	if err != nil {
@@ -107,39 +56,114 @@ func (s *session) runCopy(ctx context.Context, sources []string, targetPath stri
 	if flags.recursive && s.version != "" {
 		return errors.New("--version-id is for one object, without --recursive")
 	}
+	c := &copier{session: s, options: options, wanted: wanted, recursive: flags.recursive}
+	return c.copyAll(ctx, sources, targetPath)
+}
 
-	intoFolder := len(sources) > 1
-	if intoFolder {
-		s.sourceByTarget = map[string]string{} // turns on the check that no two sources get the same target
+// copyAll copies or moves the sources of a command line to targetPath. After a failure, it starts no further file.
+func (c *copier) copyAll(ctx context.Context, sources []string, targetPath string) error {
+	c.hasSeveralSources = len(sources) > 1
+	count := func(ctx context.Context, add func(int64)) error {
+		for _, source := range sources {
+			if err := c.count(ctx, source, add); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
-	for _, source := range sources {
-		if flags.recursive {
-			err = s.copyFileOrFolder(ctx, source, targetPath, intoFolder, wanted, options)
-		} else {
-			err = s.copyFile(ctx, source, targetPath, intoFolder, options)
+	return c.sideBySide(ctx, new(transfer.Progress), count, func(g *transfer.Group) error {
+		for _, source := range sources {
+			start := func(j job) error {
+				if isNew, err := c.claim(j); err != nil || !isNew {
+					return err
+				}
+				return g.Go(j.size, j.buffer(), func(meter *transfer.Meter) error {
+					return inPath(source, c.run(ctx, j, meter))
+				})
+			}
+			if err := c.eachJob(ctx, source, targetPath, start); err != nil {
+				return inPath(source, err)
+			}
 		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", source, err)
-		}
+		return nil
+	})
+}
+
+// inPath adds a path to an error, if there is one.
+func inPath(path string, err error) error {
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
 	}
 	return nil
 }
 
-// copyFileOrFolder copies one source of "cp --recursive", and skips the files that wanted rejects. intoFolder says that
-// targetPath is a folder even if the source is a single file.
-func (s *session) copyFileOrFolder(ctx context.Context, source, targetPath string, intoFolder bool,
-	wanted func(string, entry) bool, options minio.PutObjectOptions) error {
-	file, isFile, err := s.statFile(ctx, source)
+// count calls add with the size of each wanted file of a source.
+func (c *copier) count(ctx context.Context, source string, add func(int64)) error {
+	file, isFile, err := c.statFile(ctx, source)
 	if err != nil {
 		return err
 	}
-	if !isFile {
-		return s.copyFolder(ctx, source, targetPath, wanted, options)
-	}
-	if !wanted(source, file) {
+	if isFile {
+		add(file.size)
 		return nil
 	}
-	return s.copyFile(ctx, source, targetPath, intoFolder, options)
+	from, err := c.source(source)
+	if err != nil {
+		return err
+	}
+	return countFiles(from, c.wanted)(ctx, add)
+}
+
+// countFiles returns a counter of the wanted files in a folder.
+func countFiles(dir folder, wanted func(string, entry) bool) cli.Counter {
+	return func(ctx context.Context, add func(int64)) error {
+		_, err := splitListError(dir.list(ctx, func(name string, file entry) error {
+			if wanted(name, file) {
+				add(file.size)
+			}
+			return nil
+		}))
+		return err
+	}
+}
+
+// eachJob calls start for the file that source names or, with --recursive, for each wanted file in that folder.
+func (c *copier) eachJob(ctx context.Context, source, targetPath string, start func(job) error) error {
+	if c.recursive {
+		file, isFile, err := c.statFile(ctx, source)
+		switch {
+		case err != nil:
+			return err
+		case !isFile:
+			return c.eachInFolder(ctx, source, targetPath, start)
+		case !c.wanted(source, file):
+			return nil
+		}
+	}
+	from, name, err := c.split(source)
+	if err != nil {
+		return err
+	}
+	if name == "" && c.moves {
+		return errors.New("it is a folder; move it with --recursive")
+	} else if name == "" {
+		return errors.New("it is a folder; copy it with --recursive")
+	}
+	to, newName, err := c.destination(ctx, from, name, targetPath, c.hasSeveralSources)
+	if err != nil {
+		return err
+	}
+	j := job{from: from, name: name, to: to, newName: newName, size: transfer.UnknownSize}
+	if d, isLocal := from.(localFolder); isLocal {
+		info, err := os.Stat(d.path(name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the copy has a better message for a missing file
+			return err
+		}
+		if err == nil && info.Mode().IsRegular() {
+			j.size = info.Size()
+		}
+	}
+	return start(j)
 }
 
 // addIgnoredFlags adds flags for what this mc always does, or never needs.
@@ -154,23 +178,6 @@ func addIgnoredFlags(f *pflag.FlagSet) {
 func addDryRun(f *pflag.FlagSet, dryRun *bool) {
 	f.BoolVar(dryRun, "dry-run", false, "print only what would be done")
 	f.BoolVar(dryRun, "fake", false, "older name of --dry-run")
-}
-
-// copyFile copies one file or object. into means that the target is a folder.
-func (s *session) copyFile(ctx context.Context, source, to string, into bool, o minio.PutObjectOptions) error {
-	from, name, err := s.split(source)
-	if err != nil {
-		return err
-	}
-	if name == "" {
-		return errors.New("it is a folder; copy it with --recursive")
-	}
-	target, newName, err := s.destination(ctx, from, name, to, into)
-	if err != nil {
-		return err
-	}
-	_, err = s.copy(ctx, from, name, target, newName, o)
-	return err
 }
 
 // destination returns the folder and the name for the copy of a file. If targetPath is a folder, or mustBeFolder is
@@ -208,110 +215,33 @@ func (b bucketFolder) hasSubfolder(ctx context.Context, name string) (bool, erro
 	return strings.HasSuffix(resolved.key, "/"), err
 }
 
-// copyFolder copies the files in a folder that are wanted.
-func (s *session) copyFolder(ctx context.Context, source, to string, wanted func(string, entry) bool,
-	o minio.PutObjectOptions) error {
-	return s.eachInFolder(ctx, source, to, wanted, func(from folder, name string, target folder, newName string) error {
-		_, err := s.copy(ctx, from, name, target, newName, o)
-		return err
-	})
-}
-
-// eachInFolder lists the folder sourcePath for a recursive copy. For each file that passes the filter wanted, it calls
-// visit with the file's name in the source and its new name in the target.
+// eachInFolder calls start for each wanted file in the folder sourcePath.
 //
 // Unless sourcePath ends with a slash, the folder itself is copied: docs gives TARGET/docs/a.txt, and docs/ gives
 // TARGET/a.txt.
-func (s *session) eachInFolder(ctx context.Context, sourcePath, targetPath string, wanted func(string, entry) bool,
-	visit func(source folder, name string, target folder, newName string) error,
-) error {
-	source, err := s.source(sourcePath)
+func (c *copier) eachInFolder(ctx context.Context, sourcePath, targetPath string, start func(job) error) error {
+	source, err := c.source(sourcePath)
 	if err != nil {
 		return err
 	}
-	target, err := s.targetFolder(source, targetPath)
+	target, err := c.targetFolder(source, targetPath)
 	if err != nil {
 		return err
 	}
-	// prefix is the folder that the copies get in the target. A whole bucket, "." and ".." give them none.
-	prefix := path.Base(sourcePath) + "/"
 	b, remote := source.(bucketFolder)
 	isWholeBucket := remote && b.key == ""
-	isDots := prefix == "./" || prefix == "../"
-	hasNoName := isWholeBucket || isDots
-	if hasNoName || strings.HasSuffix(sourcePath, "/") {
-		prefix = ""
+	base := path.Base(sourcePath)
+	hasNoName := isWholeBucket || base == "." || base == ".."
+	if !hasNoName && !strings.HasSuffix(sourcePath, "/") {
+		target = target.subfolder(base)
 	}
-	files := localFiles{}
+	isCopy := amongCopies(source, target)
 	return source.list(ctx, func(name string, e entry) error {
-		if !wanted(name, e) {
+		// A move cannot leave files behind, so it refuses a target in its source instead.
+		isLeftOut := isCopy(name) && !c.moves
+		if isLeftOut || !c.wanted(name, e) {
 			return nil
 		}
-		// Two keys such as a/b and a//b must not end up in the same local file.
-		if err := files.claim(target, prefix+name); err != nil {
-			return err
-		}
-		return visit(source, name, target, prefix+name)
+		return start(job{from: source, name: name, to: target, newName: name, size: e.size, isListed: true})
 	})
-}
-
-// copy copies the file from/name to to/newName, and prints both paths. The copy inherits the metadata and tags of the
-// source, except for those that options sets.
-// It returns the ETag of the source, or "" for a local file.
-func (s *session) copy(ctx context.Context, from folder, name string, to folder, newName string,
-	options minio.PutObjectOptions) (etag string, _ error) {
-	source := strings.TrimRight(from.String(), "/") + "/" + name
-	target := strings.TrimRight(to.String(), "/") + "/" + newName
-	// Refuse to overwrite a copy that this same command has made, as "cp a/notes b/notes dir" would.
-	if err := s.claimTarget(to, source, target); err != nil {
-		return "", err
-	}
-
-	content, sourceMetadata, size, err := from.get(ctx, name)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = content.Close() }()
-
-	options = withMetadataOf(sourceMetadata, options)
-	if bucket, isRemote := to.(bucketFolder); isRemote && sourceMetadata.ServerSideEncryption != nil {
-		options.ServerSideEncryption = bucket.encryptionOfCopy(ctx, from, name, sourceMetadata.ServerSideEncryption)
-	}
-	if err := to.put(ctx, newName, content, size, options); err != nil {
-		return "", fmt.Errorf("%s: %w", newName, err)
-	}
-	if object, ok := content.(*download); ok {
-		etag = object.info.ETag
-	}
-	return etag, s.printf("`%s` -> `%s`\n", source, target)
-}
-
-// claimTarget reserves the path target, which lies in targetDir, for the copy of source. It fails if this command has
-// already copied another source there, as "cp a/notes b/notes dir" would.
-func (s *session) claimTarget(targetDir folder, source, target string) error {
-	if s.sourceByTarget == nil { // the command has only one source
-		return nil
-	}
-	normalized := normalizedName(targetDir, target) // on a local disk, a//b and a/b are the same file
-	if other, taken := s.sourceByTarget[normalized]; taken && other != source {
-		return fmt.Errorf("%s and %s would both be copied to %s", other, source, target)
-	}
-	s.sourceByTarget[normalized] = source
-	return nil
-}
-
-// withMetadataOf returns o with the source's headers, metadata and tags wherever o has none of its own.
-func withMetadataOf(ofSource, o minio.PutObjectOptions) minio.PutObjectOptions {
-	o.ContentType = cmp.Or(o.ContentType, ofSource.ContentType)
-	o.CacheControl = cmp.Or(o.CacheControl, ofSource.CacheControl)
-	o.ContentDisposition = cmp.Or(o.ContentDisposition, ofSource.ContentDisposition)
-	o.ContentEncoding = cmp.Or(o.ContentEncoding, ofSource.ContentEncoding)
-	o.ContentLanguage = cmp.Or(o.ContentLanguage, ofSource.ContentLanguage)
-	if len(o.UserMetadata) == 0 {
-		o.UserMetadata = ofSource.UserMetadata
-	}
-	if len(o.UserTags) == 0 {
-		o.UserTags = ofSource.UserTags
-	}
-	return o
 }

@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"mime"
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +19,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
 // folder is a folder of this machine, or the objects of a bucket below a prefix.
@@ -29,8 +28,11 @@ type folder interface {
 	list(ctx context.Context, f func(name string, e entry) error) error
 	// get opens a file.
 	get(ctx context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error)
-	put(ctx context.Context, name string, content io.Reader, size int64, o minio.PutObjectOptions) error
+	// put writes a file, and tells meter of its bytes.
+	put(ctx context.Context, name string, content io.Reader, size int64, o minio.PutObjectOptions,
+		meter io.Writer) error
 	remove(ctx context.Context, name string) error
+	subfolder(name string) folder
 	String() string
 }
 
@@ -47,75 +49,27 @@ func (d localFolder) String() string { return d.dir }
 
 func (d localFolder) path(name string) string { return filepath.Join(d.dir, filepath.FromSlash(name)) }
 
+func (d localFolder) subfolder(name string) folder { return localFolder{pathIn(d, name)} }
+
 // list calls f for each regular file below the folder. It goes on after entries that it cannot follow, such as dangling
 // links, and returns them at the end, in an error of the type skippedFiles.
 func (d localFolder) list(ctx context.Context, f func(string, entry) error) error {
-	top := d.dir + "/" // with the slash, a link to a folder is followed, and a file is an error
+	// With the slash, a file is an error.
+	if _, err := os.Stat(d.dir + "/"); errors.Is(err, fs.ErrNotExist) {
+		return nil // a missing folder counts as empty, because a copy into it creates it
+	} else if err != nil {
+		return err
+	}
 	unlisted := skippedFiles{}
-	err := filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) && path == top {
-			return nil // a missing folder counts as empty, because a copy into it creates it
-		}
-		if err := cmp.Or(err, ctx.Err()); err != nil || e.IsDir() {
-			return err
-		}
-		name, err := filepath.Rel(d.dir, path)
-		if err != nil {
-			return err
-		}
-		name = filepath.ToSlash(name)
-		switch info, err := os.Stat(path); { // unlike WalkDir, Stat follows a link
-		case err != nil:
-			unlisted[name] = err
-		case info.IsDir():
-			unlisted[name] = errors.New("it is a symbolic link to a folder, which needs a command of its own")
-		case info.Mode().IsRegular():
+	err := transfer.Walk(ctx, d.dir, func(name string, info fs.FileInfo, problem error) error {
+		if problem != nil {
+			unlisted[name] = problem
+		} else if info.Mode().IsRegular() {
 			return f(name, entry{info.Size(), info.ModTime()})
 		}
 		return nil
 	})
-	if err == nil && len(unlisted) > 0 {
-		return unlisted
-	}
-	return err
-}
-
-// skippedFiles is the error of a listing or a mirror that is complete except for these names. Each has its reason.
-type skippedFiles map[string]error
-
-func (s skippedFiles) Error() string {
-	var lines []string
-	for _, name := range slices.Sorted(maps.Keys(s)) {
-		lines = append(lines, "skipped: "+name+"; "+errorText(s[name]))
-	}
-	return strings.Join(lines, "\n")
-}
-
-// cover reports whether a name is at or below a skipped one.
-func (s skippedFiles) cover(name string) bool {
-	// For a/b/c, this looks up a, a/b and a/b/c.
-	for i, c := range name + "/" {
-		if c == '/' && s[name[:i]] != nil {
-			return true
-		}
-	}
-	return false
-}
-
-// asError returns s as an error, or nil if nothing was skipped.
-func (s skippedFiles) asError() error {
-	if len(s) == 0 {
-		return nil
-	}
-	return s
-}
-
-// asErrorExcept returns an error for the names that match none of the patterns.
-func (s skippedFiles) asErrorExcept(patterns ...string) error {
-	excluded := wildcards(patterns...)
-	s = maps.Clone(s)
-	maps.DeleteFunc(s, func(name string, _ error) bool { return excluded(name) || excluded(name+"/") })
-	return s.asError()
+	return cmp.Or(err, unlisted.asError())
 }
 
 func (d localFolder) get(_ context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
@@ -124,17 +78,16 @@ func (d localFolder) get(_ context.Context, name string) (io.ReadCloser, minio.P
 	return f, o, size, err
 }
 
-func (d localFolder) put(_ context.Context, name string, content io.Reader, _ int64, _ minio.PutObjectOptions) error {
-	if !filepath.IsLocal(filepath.FromSlash(name)) {
-		return fmt.Errorf("the key %q would be a file outside the folder", name)
-	}
+// put writes a file whose name the caller has claimed, which keeps it inside the folder.
+func (d localFolder) put(_ context.Context, name string, content io.Reader, _ int64, _ minio.PutObjectOptions,
+	meter io.Writer) error {
 	target := d.path(name)
 	if err := os.MkdirAll(filepath.Dir(target), 0o777); err != nil {
 		return err
 	}
 	const overwrite = true
 	return cli.WriteFile(target, overwrite, func(w io.Writer) error {
-		_, err := io.Copy(w, content)
+		_, err := io.Copy(io.MultiWriter(w, meter), content)
 		return err
 	})
 }
@@ -146,29 +99,13 @@ func (d localFolder) remove(ctx context.Context, name string) error {
 	return os.Remove(d.path(name))
 }
 
-// localFiles maps each local file that the copy of a folder has claimed to its name in the source.
-type localFiles map[string]string
-
-// claim reserves the local file for a name. It fails if another name has the same file, as the keys a//b and a/b do.
-func (l localFiles) claim(to folder, name string) error {
-	d, isLocal := to.(localFolder)
-	if !isLocal {
-		return nil
-	}
-	if !filepath.IsLocal(filepath.FromSlash(name)) {
-		// put refuses a key such as "/notes", so that key must not reserve the file of the key "notes".
-		return nil
-	}
-	file := d.path(name)
-	if other, taken := l[file]; taken {
-		return fmt.Errorf("%q and %q would both be the file %s; rename one of them", other, name, file)
-	}
-	l[file] = name
-	return nil
-}
-
 // bucketFolder is a folder in a bucket: the objects whose keys begin with the key of the target.
 type bucketFolder struct{ target }
+
+func (b bucketFolder) subfolder(name string) folder {
+	b.key += name + "/"
+	return b
+}
 
 func (b bucketFolder) list(ctx context.Context, f func(string, entry) error) error {
 	return b.each(ctx, minio.ListObjectsOptions{Recursive: true}, func(o minio.ObjectInfo) error {
@@ -183,38 +120,45 @@ func (b bucketFolder) list(ctx context.Context, f func(string, entry) error) err
 // get opens an object. It also returns the options that give a copy the same headers, metadata, encryption and tags,
 // and the size.
 func (b bucketFolder) get(ctx context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
-	var options minio.PutObjectOptions
 	o, err := b.download(ctx, b.key+name)
 	if err != nil {
-		return nil, options, 0, err
+		return nil, minio.PutObjectOptions{}, 0, err
 	}
-	info := o.info
-	options.UserMetadata = info.UserMetadata
-	for _, header := range headers {
-		setHeader(&options, header, info.Metadata.Get(header))
+	options, err := propertiesOf(o.info)
+	if err == nil {
+		options.UserTags, err = b.tagsOf(ctx, name, o.info)
 	}
-	if options.ServerSideEncryption, err = encryptionOf(info); err != nil {
+	if err != nil {
 		return nil, options, 0, errors.Join(err, o.Close())
 	}
-	if info.UserTagCount > 0 {
-		set, err := b.GetObjectTagging(ctx, b.bucket, b.key+name, minio.GetObjectTaggingOptions{VersionID: b.version})
-		if err != nil {
-			return nil, options, 0, errors.Join(err, o.Close())
-		}
-		options.UserTags = set.ToMap()
-	}
-	return o, options, info.Size, nil
+	return o, options, o.info.Size, nil
 }
 
-// encryptionOf returns how the store has encrypted an object, or nil.
-func encryptionOf(info minio.ObjectInfo) (sse encrypt.ServerSide, err error) {
+// propertiesOf returns the options that give a copy the headers, metadata and encryption of an object.
+func propertiesOf(info minio.ObjectInfo) (o minio.PutObjectOptions, err error) {
+	o.UserMetadata = info.UserMetadata
+	for _, header := range headers {
+		setHeader(&o, header, info.Metadata.Get(header))
+	}
 	switch algorithm := info.Metadata.Get(encrypt.SseGenericHeader); {
 	case strings.HasPrefix(algorithm, "aws:kms"):
-		sse, err = encrypt.NewSSEKMS(info.Metadata.Get(encrypt.SseKmsKeyID), nil)
+		o.ServerSideEncryption, err = encrypt.NewSSEKMS(info.Metadata.Get(encrypt.SseKmsKeyID), nil)
 	case algorithm != "":
-		sse = encrypt.NewSSE()
+		o.ServerSideEncryption = encrypt.NewSSE()
 	}
-	return sse, err
+	return o, err
+}
+
+// tagsOf returns the tags of an object. It asks for them only if info says that there are some.
+func (b bucketFolder) tagsOf(ctx context.Context, name string, info minio.ObjectInfo) (map[string]string, error) {
+	if info.UserTagCount == 0 {
+		return nil, nil
+	}
+	set, err := b.GetObjectTagging(ctx, b.bucket, b.key+name, minio.GetObjectTaggingOptions{VersionID: b.version})
+	if err != nil {
+		return nil, err
+	}
+	return set.ToMap(), nil
 }
 
 // encryptionOfCopy returns the encryption to request for a copy in b of from/name, which is encrypted with original.
@@ -239,8 +183,14 @@ func (b bucketFolder) encryptionOfCopy(ctx context.Context, from folder, name st
 }
 
 func (b bucketFolder) put(ctx context.Context, name string, content io.Reader, size int64,
-	o minio.PutObjectOptions) error {
-	made, err := b.PutObject(ctx, b.bucket, b.key+name, content, size, o)
+	o minio.PutObjectOptions, meter io.Writer) (err error) {
+	o.Progress = progressHook{meter}
+	var made minio.UploadInfo
+	if size == transfer.UnknownSize {
+		made, err = b.putStream(ctx, b.key+name, content, streamStages(), o)
+	} else {
+		made, err = b.PutObject(ctx, b.bucket, b.key+name, content, size, o)
+	}
 	if err != nil || o.ServerSideEncryption == nil {
 		return err
 	}
@@ -253,6 +203,11 @@ func (b bucketFolder) put(ctx context.Context, name string, content io.Reader, s
 	err = b.RemoveObject(ctx, b.bucket, b.key+name, minio.RemoveObjectOptions{VersionID: made.VersionID})
 	return errors.Join(errors.New("the target has not encrypted the copy of an encrypted object"), err)
 }
+
+// progressHook is a meter in the form that minio-go wants: its Read gets the bytes that have been sent.
+type progressHook struct{ io.Writer }
+
+func (h progressHook) Read(sent []byte) (int, error) { return h.Write(sent) }
 
 func (b bucketFolder) remove(ctx context.Context, name string) error {
 	return b.RemoveObject(ctx, b.bucket, b.key+name, minio.RemoveObjectOptions{})
@@ -323,8 +278,7 @@ func (s *session) folderAt(folderPath string) (folder, error) {
 
 	// split has mistaken the last part for the name of a file. Put that part back.
 	if remote, isRemote := dir.(bucketFolder); isRemote {
-		remote.key += lastPart + "/"
-		return remote, nil
+		return remote.subfolder(lastPart), nil
 	}
 	return localFolder{dir: folderPath}, nil
 }

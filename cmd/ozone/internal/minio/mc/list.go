@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -186,43 +185,56 @@ func (s *session) printTree(ctx context.Context, t target, indent string, files 
 	if depth == 0 {
 		return nil
 	}
+	printEntry := func(name string, isLast bool) error {
+		branch := "├─ "
+		below := "│  "
+		if isLast {
+			branch = "└─ "
+			below = "   "
+		}
+		folder, isFolder := strings.CutSuffix(name, "/")
+		if _, err := fmt.Fprintln(s.out, indent+branch+folder); err != nil || !isFolder {
+			return err
+		}
+		inner := t
+		inner.key += name
+		return s.printTree(ctx, inner, indent+below, files, depth-1)
+	}
+
+	// Each page of a listing has its objects before its folders. So a name is in its place once a page has followed.
+	const page = 1000
 	var names []string
+	printAllBut := func(kept int) error {
+		slices.Sort(names)
+		for ; len(names) > kept; names = names[1:] {
+			if err := printEntry(names[0], len(names) == 1); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	err := t.each(ctx, minio.ListObjectsOptions{}, func(o minio.ObjectInfo) error {
 		name := strings.TrimPrefix(o.Key, t.key) // "" for the key of the folder itself
 		isShown := files || strings.HasSuffix(name, "/")
 		if name != "" && isShown {
 			names = append(names, name)
 		}
-		return nil
+		if len(names) < 4*page {
+			return nil
+		}
+		return printAllBut(2 * page)
 	})
 	if err != nil {
 		return err
 	}
-	slices.Sort(names)
-	for i, name := range names {
-		branch := "├─ "
-		below := "│  "
-		if i == len(names)-1 {
-			branch = "└─ "
-			below = "   "
-		}
-		folder, isFolder := strings.CutSuffix(name, "/")
-		if _, err := fmt.Fprintln(s.out, indent+branch+folder); err != nil {
-			return err
-		}
-		if isFolder {
-			inner := t
-			inner.key += name
-			if err := s.printTree(ctx, inner, indent+below, files, depth-1); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return printAllBut(0)
 }
 
-// usage is the number and the size of objects.
-type usage struct{ bytes, objects int64 }
+// usage is the number and the size of the objects in a folder.
+type usage struct {
+	folder         string
+	bytes, objects int64
+}
 
 func (s *session) newUsageCommand() *cobra.Command {
 	var depth int
@@ -266,9 +278,20 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 		return err
 	}
 
-	// Add each object to the totals of all folders that contain it.
+	// The keys of a folder are listed together, so only the totals of the folders around the last key are open.
 	top := strings.TrimRight(t.bucket+"/"+t.key, "/")
-	folders := map[string]usage{top: {}}
+	open := []usage{{folder: top}}
+	printDownTo := func(level int) error {
+		for ; len(open) > level; open = open[:len(open)-1] {
+			u := open[len(open)-1]
+			d := document{"prefix": u.folder, "size": u.bytes, "objects": u.objects}
+			objects := english.Plural(int(u.objects), "object", "")
+			if err := s.print(d, "%s\t%s\t%s\n", size(u.bytes), objects, u.folder); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	all := minio.ListObjectsOptions{Recursive: true, WithVersions: versions}
 	err = t.each(ctx, all, func(o minio.ObjectInfo) error {
 		// The path still lacks a slash if it names an object, or nothing at all. A listing of "notes" then also returns
@@ -280,28 +303,28 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 		if o.IsDeleteMarker {
 			return nil
 		}
-		for _, folder := range enclosingFolders(t.bucket+"/"+o.Key, top, depth) {
-			u := folders[folder]
-			folders[folder] = usage{u.bytes + o.Size, u.objects + 1}
+		folders := enclosingFolders(t.bucket+"/"+o.Key, top, depth)
+		shared := 0
+		for shared < min(len(open), len(folders)) && open[shared].folder == folders[shared] {
+			shared++
+		}
+		if err := printDownTo(shared); err != nil {
+			return err
+		}
+		for _, folder := range folders[shared:] {
+			open = append(open, usage{folder: folder})
+		}
+		for i := range open {
+			open[i].bytes += o.Size
+			open[i].objects++
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if t.lacksSlash() && folders[top].objects == 0 {
+	if t.lacksSlash() && open[0].objects == 0 {
 		return errors.New("there is no folder or object with this name")
 	}
-
-	// Print the totals. Appending the highest byte sorts a folder after its subfolders: "a/b\xff" < "a\xff".
-	subfoldersFirst := func(a, b string) int { return strings.Compare(a+"\xff", b+"\xff") }
-	for _, name := range slices.SortedFunc(maps.Keys(folders), subfoldersFirst) {
-		u := folders[name]
-		d := document{"prefix": name, "size": u.bytes, "objects": u.objects}
-		objects := english.Plural(int(u.objects), "object", "")
-		if err := s.print(d, "%s\t%s\t%s\n", size(u.bytes), objects, name); err != nil {
-			return err
-		}
-	}
-	return nil
+	return printDownTo(0)
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
 // lockAction is what a subcommand of "retention" or "legalhold" does with one object or bucket. args are the arguments
@@ -24,7 +26,8 @@ func (s *session) lockCommand(use, short string, action lockAction) *cobra.Comma
 	cmd = command(use, short, func(ctx context.Context, args []string) error {
 		// The subcommands of "retention" add the flag --default to cmd. For the others, this is always false.
 		forBucketDefault := cmd.Flags().Changed("default")
-		return s.runLockAction(ctx, action, args, recursive, forBucketDefault)
+		onlyShows := cmd.Name() == "info"
+		return s.runLockAction(ctx, action, args, recursive, forBucketDefault, onlyShows)
 	})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "all objects below the prefix")
 	return cmd
@@ -33,7 +36,7 @@ func (s *session) lockCommand(use, short string, action lockAction) *cobra.Comma
 // runLockAction applies action to the path in the last argument or, if recursive is set, to each object below that
 // path. forBucketDefault is the flag --default, with which the path must be a bucket.
 func (s *session) runLockAction(ctx context.Context, action lockAction, args []string,
-	recursive, forBucketDefault bool) error {
+	recursive, forBucketDefault, inOrder bool) error {
 	last := len(args) - 1
 	apply := func(ctx context.Context, t target) error { return action(ctx, t, args[:last]) }
 
@@ -44,22 +47,32 @@ func (s *session) runLockAction(ctx context.Context, action lockAction, args []s
 			return errors.New("--default is for a whole bucket; it takes neither a key nor --recursive")
 		}
 		if recursive {
-			return t.changeEachObject(ctx, apply)
+			return s.changeEachObject(ctx, t, inOrder, apply)
 		}
 		return apply(ctx, t)
 	})
 }
 
-// changeEachObject calls f for each object below the prefix t. It fails if the prefix is ambiguous or matches nothing.
-func (t target) changeEachObject(ctx context.Context, f func(context.Context, target) error) error {
+// changeEachObject calls f for each object below the prefix t, for several at a time unless inOrder is set. It fails if
+// the prefix is ambiguous or matches nothing.
+func (s *session) changeEachObject(ctx context.Context, t target, inOrder bool,
+	f func(context.Context, target) error) error {
 	const withVersions = false
 	if err := t.checkUnambiguous(ctx, withVersions); err != nil {
 		return err
 	}
 	found := false
-	err := t.eachObject(ctx, func(ctx context.Context, object target) error {
-		found = true
-		return f(ctx, object)
+	count := func(ctx context.Context, add func(int64)) error {
+		return t.eachObject(ctx, func(context.Context, target) error { add(0); return nil })
+	}
+	err := s.sideBySide(ctx, new(transfer.Progress), count, func(g *transfer.Group) error {
+		return t.eachObject(ctx, func(ctx context.Context, object target) error {
+			found = true
+			if inOrder {
+				return f(ctx, object)
+			}
+			return g.Go(0, 0, func(*transfer.Meter) error { return inPath(object.key, f(ctx, object)) })
+		})
 	})
 	prefixMatchesNothing := t.key != "" && !found
 	if err == nil && prefixMatchesNothing {

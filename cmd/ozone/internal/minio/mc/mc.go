@@ -12,6 +12,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/spf13/cobra"
@@ -34,7 +35,10 @@ type session struct {
 	version   string // --version-id
 	rewindsTo string // --rewind, as a folder such as .snapshot/TIME/
 
-	sourceByTarget map[string]string // the source of each target, if cp has several sources
+	status *cli.StatusLine // set while transfers run side by side, which print through it
+
+	mu      sync.Mutex
+	clients map[alias]*minio.Client // so that all paths of a command share their connections
 }
 
 // Main runs a command line and returns its exit code: 0, or 1 after any error.
@@ -153,6 +157,7 @@ client.
   ozone mc --help`,
 		DisableFlagParsing: true, // mc parses them
 		RunE: func(cmd *cobra.Command, args []string) error {
+			defer s.LimitMemory(cmd.Context())()
 			if code := Main(cmd.Context(), args, s.In, s.Out, s.Err, s.Variable); code != 0 {
 				return cli.ExitCode(code)
 			}

@@ -82,14 +82,14 @@ func TestMirrorGoesOnAfterADanglingLink(t *testing.T) {
 }
 
 func TestMirrorStopsWithoutAStoreOrWhenCancelled(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	for _, f := range []func(string, entry) error{
-		func(string, entry) error { return &net.OpError{Err: os.ErrDeadlineExceeded} },
-		func(string, entry) error { cancel(); return ctx.Err() },
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for ctx, failure := range map[context.Context]error{
+		t.Context(): &net.OpError{Err: os.ErrDeadlineExceeded},
+		canceled:    canceled.Err(),
 	} {
-		if left, err := tryEachFile(ctx, localFolder{"."}, f); err == nil {
-			t.Errorf("it went on: %v", left)
+		if err := new(mirrorPass).goOnAfter(ctx, "file", failure); err == nil {
+			t.Errorf("it went on after %v", failure)
 		}
 	}
 }

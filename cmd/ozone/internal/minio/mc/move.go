@@ -4,179 +4,132 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"net/url"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"sync"
+	"syscall"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
 func (s *session) newMoveCommand() *cobra.Command {
 	var recursive bool
 	cmd := command("mv SOURCE TARGET", "Copy a file or an object and delete the original",
 		func(ctx context.Context, args []string) error {
-			if recursive {
-				_, isFile, err := s.statFile(ctx, args[0])
-				if err != nil {
-					return err
-				}
-				if !isFile {
-					return s.moveFolder(ctx, args[0], args[1])
-				}
-			}
-			return s.moveFile(ctx, args[0], args[1])
+			c := &copier{session: s, wanted: func(string, entry) bool { return true }, recursive: recursive, moves: true}
+			return c.copyAll(ctx, args[:1], args[1])
 		})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "move folders")
 	return cmd
 }
 
-// moveFile copies one file or object, and then deletes the original.
-func (s *session) moveFile(ctx context.Context, source, targetPath string) error {
-	from, name, err := s.split(source)
+// move copies one file, and deletes the original once the copy is on stable storage. An original that has changed
+// meanwhile stays.
+func (c *copier) move(ctx context.Context, j job, meter *transfer.Meter) error {
+	var original fs.FileInfo
+	source, fromLocal := j.from.(localFolder)
+	if fromLocal {
+		var err error
+		if original, err = os.Stat(source.path(j.name)); errors.Is(err, fs.ErrNotExist) {
+			return cli.NotFoundError(source.path(j.name))
+		} else if err != nil {
+			return err
+		}
+		awaitNewDate(ctx, original.ModTime(), 0)
+	}
+	etag, err := c.copy(ctx, j, meter)
 	if err != nil {
 		return err
 	}
-	if name == "" {
-		return errors.New("it is a folder; move it with --recursive")
+	if d, toLocal := j.to.(localFolder); toLocal {
+		if err := c.synced.syncFile(d.path(j.newName)); err != nil {
+			return err
+		}
 	}
-	const mustBeFolder = false
-	to, newName, err := s.destination(ctx, from, name, targetPath, mustBeFolder)
-	if err != nil {
-		return err
-	}
-	// A move onto itself would delete the only copy. Equal paths are harmless only in two different stores.
-	if same(from, name, to, newName) && mayBeOneStore(ctx, from, to, name) {
-		return errors.New("source and target are the same" + adviceForTwoStores)
-	}
-	return s.move(ctx, from, name, to, newName)
-}
 
-// move copies from/name, and deletes the original. An object that has been overwritten meanwhile stays.
-func (s *session) move(ctx context.Context, from folder, name string, to folder, newName string) error {
-	etag, err := s.copy(ctx, from, name, to, newName, minio.PutObjectOptions{})
-	if err != nil {
-		return err
-	}
-	if etag != "" {
+	errChanged := fmt.Errorf("%s was overwritten during the move, and has not been deleted", j.name)
+	if fromLocal {
+		now, err := os.Stat(source.path(j.name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the file behind a link may have moved too
+			return err
+		}
+		if err == nil && hasChanged(original, now) {
+			return errChanged
+		}
+	} else if etag != "" {
 		ctx = context.WithValue(ctx, ifMatchKey{}, new(`"`+etag+`"`))
 	}
-	err = from.remove(ctx, name)
-	switch minio.ToErrorResponse(err).Code {
-	case minio.PreconditionFailed:
-		return fmt.Errorf("%s was overwritten during the move, and has not been deleted", name)
-	case minio.NoSuchKey: // somebody else has deleted the original
+	err = j.from.remove(ctx, j.name)
+	switch code := minio.ToErrorResponse(err).Code; {
+	case code == minio.PreconditionFailed:
+		return errChanged
+	case code == minio.NoSuchKey || errors.Is(err, fs.ErrNotExist): // somebody else has deleted the original
 		return nil
 	}
 	return err
 }
 
-// moveFolder moves everything in a folder. Each file is deleted as soon as it has been copied.
-func (s *session) moveFolder(ctx context.Context, sourcePath, targetPath string) error {
-	moveOne := func(from folder, name string, to folder, newName string) error {
-		// Refuse to move a folder into itself, because each copy would be listed and moved again. Nested paths are
-		// harmless if the two buckets only share their name, and are in different stores.
-		newPathIsInSource := encloses(from, to, newName)
-		if newPathIsInSource && mayBeOneStore(ctx, from, to, name) {
-			return errors.New("the target is in the source" + adviceForTwoStores)
+// hasChanged reports whether a file has been replaced or written to. The date of a pipe says nothing.
+func hasChanged(before, now fs.FileInfo) bool {
+	wasWritten := before.Size() != now.Size() || !before.ModTime().Equal(now.ModTime())
+	return !os.SameFile(before, now) || (wasWritten && now.Mode().IsRegular())
+}
+
+// awaitNewDate waits until a further change of a file would give it another date than changed. The caller compares
+// dates in this unit, or with 0 as exactly as the file system keeps them.
+func awaitNewDate(ctx context.Context, changed time.Time, unit time.Duration) {
+	const fileClockLag = 20 * time.Millisecond // the kernel dates files with a coarse clock
+	if unit == 0 && changed.Nanosecond() == 0 {
+		unit = 2 * time.Second // as in FAT, the coarsest
+	}
+	rest := time.Until(changed.Truncate(unit).Add(unit + fileClockLag))
+	if rest > 0 && changed.Before(time.Now()) { // a date in the future could make us wait for very long
+		ticks.Sleep(ctx, rest)
+	}
+}
+
+// syncedFolders are the local folders whose paths survive a power failure. It is safe for concurrent use.
+type syncedFolders struct {
+	mu    sync.Mutex
+	names transfer.Names[struct{}]
+}
+
+// syncFile puts a file on stable storage, with the names that lead to it.
+func (s *syncedFolders) syncFile(file string) error {
+	dir := absolute(filepath.Dir(file))
+	if err := errors.Join(atomicfile.Sync(file), syncFolder(dir)); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var synced []string
+	for ; dir != filepath.Dir(dir) && s.names.Find(dir) == nil; dir = filepath.Dir(dir) {
+		if err := syncFolder(filepath.Dir(dir)); err != nil {
+			return err
 		}
-		return s.move(ctx, from, name, to, newName)
+		synced = append(synced, dir)
 	}
-	allFiles := func(string, entry) bool { return true }
-	return s.eachInFolder(ctx, sourcePath, targetPath, allFiles, moveOne)
+	for _, dir := range synced {
+		s.names.Add(dir, struct{}{})
+	}
+	return nil
 }
 
-// encloses reports whether the folder outer contains the path dir/name. It assumes that two buckets are in the same
-// store, which mayBeOneStore checks.
-func encloses(outer, dir folder, name string) bool {
-	switch outer := outer.(type) {
-	case localFolder:
-		dir, ok := dir.(localFolder)
-		if !ok {
-			return false
+// syncFolder syncs the names in a folder, unless the user may not read it, or its file system has no such call.
+func syncFolder(dir string) error {
+	err := atomicfile.Sync(dir)
+	for _, cannot := range []error{fs.ErrPermission, errors.ErrUnsupported, syscall.EINVAL, syscall.EROFS} {
+		if errors.Is(err, cannot) {
+			return nil
 		}
-		inner, err := filepath.Rel(absolute(outer.dir), absolute(dir.path(name)))
-		return err == nil && filepath.IsLocal(inner)
-	case bucketFolder:
-		dir, ok := dir.(bucketFolder)
-		sameBucket := ok && outer.bucket == dir.bucket
-		return sameBucket && strings.HasPrefix(dir.key+name, outer.key)
 	}
-	return false
-}
-
-// absolute returns the path without symbolic links, as far as it exists.
-func absolute(p string) string {
-	if a, err := filepath.Abs(p); err == nil {
-		p = a
-	}
-	// EvalSymlinks needs an existing path, so missing parts move from the end of dir to rest.
-	dir := p
-	rest := ""
-	for {
-		resolved, err := filepath.EvalSymlinks(dir)
-		isRoot := dir == filepath.Dir(dir)
-		if err == nil || isRoot {
-			return filepath.Join(resolved, rest)
-		}
-		rest = filepath.Join(filepath.Base(dir), rest)
-		dir = filepath.Dir(dir)
-	}
-}
-
-// same reports whether from/name and to/newName are the same file or object. Objects are compared only by bucket and
-// key. Whether both are on the same server is a separate question; see mayBeOneStore.
-func same(from folder, name string, to folder, newName string) bool {
-	switch from := from.(type) {
-	case localFolder:
-		to, ok := to.(localFolder)
-		if !ok {
-			return false
-		}
-		a, errA := os.Stat(from.path(name))
-		b, errB := os.Stat(to.path(newName))
-		bothExist := errA == nil && errB == nil
-		return bothExist && os.SameFile(a, b)
-	case bucketFolder:
-		to, ok := to.(bucketFolder)
-		sameBucket := ok && from.bucket == to.bucket
-		return sameBucket && from.key+name == to.key+newName
-	}
-	return false
-}
-
-const adviceForTwoStores = " (if these are two different stores, use cp and rm)"
-
-// mayBeOneStore returns false only if two folders are certain to be in different stores. The folders must be both local
-// or both remote.
-//
-// Two addresses can lead to the same store, and S3 has no id for a store. So the object f/name is looked up at both. If
-// it is missing or different at the other address, there are two stores. Any other failure proves nothing.
-func mayBeOneStore(ctx context.Context, f, other folder, name string) bool {
-	a, remote := f.(bucketFolder)
-	b, _ := other.(bucketFolder)
-	if !remote || address(a.EndpointURL()) == address(b.EndpointURL()) {
-		return true
-	}
-	there, err := b.StatObject(ctx, a.bucket, a.key+name, minio.StatObjectOptions{})
-	if err != nil {
-		return minio.ToErrorResponse(err).StatusCode != http.StatusNotFound
-	}
-	here, err := a.StatObject(ctx, a.bucket, a.key+name, minio.StatObjectOptions{})
-	if err != nil {
-		return true
-	}
-	return here.ETag == there.ETag && here.LastModified.Equal(there.LastModified)
-}
-
-// address returns the host and port of a URL, with one spelling for this machine.
-func address(u *url.URL) string {
-	host := strings.ToLower(u.Hostname())
-	if ip := net.ParseIP(host); ip.IsLoopback() || ip.IsUnspecified() {
-		host = "localhost"
-	}
-	return net.JoinHostPort(host, u.Port())
+	return err
 }

@@ -1,11 +1,16 @@
 package mc
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
 // document is a result in JSON, with the names that MinIO's client has.
@@ -13,14 +18,37 @@ type document map[string]any
 
 // print prints a result: as text, or with --json as a line of JSON.
 func (s *session) print(d document, format string, args ...any) error {
-	if !s.json {
-		_, err := fmt.Fprintf(s.out, format, args...)
-		return err
+	text := fmt.Sprintf(format, args...)
+	if s.json {
+		if d["status"] == nil {
+			d["status"] = "success"
+		}
+		line, err := json.Marshal(d)
+		if err != nil {
+			return err
+		}
+		text = string(line) + "\n"
 	}
-	if d["status"] == nil {
-		d["status"] = "success"
+	if s.status != nil {
+		return s.status.Print(s.out, text)
 	}
-	return json.NewEncoder(s.out).Encode(d)
+	_, err := io.WriteString(s.out, text)
+	return err
+}
+
+// sideBySide runs the transfers that plan starts. A terminal shows their progress, for which count finds the totals.
+func (s *session) sideBySide(ctx context.Context, progress *transfer.Progress, count cli.Counter,
+	plan func(*transfer.Group) error) error {
+	terminal := s.errs
+	if s.quiet || s.json {
+		terminal = io.Discard
+	}
+	s.status = cli.ShowTransfers(ctx, terminal, progress, count)
+	defer func() {
+		s.status.Close()
+		s.status = nil
+	}()
+	return transfer.Run(ctx, progress, plan)
 }
 
 // printf prints a message about progress, which --quiet omits.

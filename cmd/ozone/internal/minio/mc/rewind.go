@@ -68,7 +68,9 @@ func (t rewinding) RoundTrip(r *http.Request) (*http.Response, error) {
 	query := r.URL.Query()
 	isInFolder := strings.Contains(r.URL.Path, t.folder) || strings.HasPrefix(query.Get("prefix"), t.folder)
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if t.folder == "" || !isInFolder || !isRead {
+	copiesFromFolder := strings.Contains(r.Header.Get(copySourceHeader), s3utils.EncodePath(t.folder))
+	readsThePast := (isInFolder && isRead) || copiesFromFolder
+	if t.folder == "" || !readsThePast {
 		return t.RoundTripper.RoundTrip(r)
 	}
 	if region := signedRegion.FindStringSubmatch(r.Header.Get("Authorization")); region != nil {

@@ -145,7 +145,7 @@ func (s *session) newPipeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = t.PutObject(ctx, t.bucket, t.key, s.in, -1 /* unknown size */, options)
+			_, err = t.putStream(ctx, t.key, s.in, streamStages(), options)
 			return err
 		})
 	o.addFlags(cmd.Flags())

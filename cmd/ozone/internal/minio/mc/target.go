@@ -14,6 +14,7 @@ type target struct {
 	*minio.Client
 	alias, bucket, key string
 	version            string // from --version-id, "" for the current one
+	accessKey          string
 }
 
 func (t target) String() string {
@@ -55,9 +56,18 @@ func (s *session) target(path string) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	t := target{alias: name, version: s.version}
+	t := target{alias: name, version: s.version, accessKey: a.AccessKey}
 	t.bucket, t.key, _ = strings.Cut(rest, "/")
-	t.Client, err = s.connect(a, retries)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t.Client = s.clients[a]; t.Client == nil {
+		t.Client, err = s.connect(a, retries)
+		if s.clients == nil {
+			s.clients = map[alias]*minio.Client{}
+		}
+		s.clients[a] = t.Client
+	}
 	return t, err
 }
 
