@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/bench/compare"
 	"github.com/mini-ozone/mini-ozone/integration/bench/convert"
 	"github.com/mini-ozone/mini-ozone/integration/bench/erasure"
+	"github.com/mini-ozone/mini-ozone/integration/bench/features"
 	"github.com/mini-ozone/mini-ozone/integration/bench/fill"
 	"github.com/mini-ozone/mini-ozone/integration/bench/growth"
 	"github.com/mini-ozone/mini-ozone/integration/bench/mixed"
@@ -30,6 +31,7 @@ type benchmark struct {
 func benchmarks() []benchmark {
 	return []benchmark{
 		{"compare", compare.Run, "the speed of several builds, MinIO and SeaweedFS, side by side"},
+		{"features", features.Run, "every feature at two sizes, beside MinIO, mc, restic or rclone"},
 		{"overload", overload.Run, "little memory, a full link or a slow disk; needs root"},
 		{"growth", growth.Run, "speed, memory and start time, from ten thousand to a hundred million keys"},
 		{"capacity", capacity.Run, "ten million objects on four folders in 512 MiB; needs root"},

@@ -28,7 +28,7 @@ import (
 type run struct {
 	bin, dir string
 	disks    int
-	link     *link
+	link     *meter.Link
 }
 
 // Run runs the benchmark with the arguments of its subcommand.
@@ -61,7 +61,7 @@ func (r *run) all(ctx context.Context, steady time.Duration, small, large int) (
 	if err := errors.Join(os.Setenv("HOME", r.dir), meter.MakeBucket(ctx, target.Endpoint, "vault")); err != nil {
 		return err
 	}
-	if r.link, err = newLink(target.Endpoint); err != nil {
+	if r.link, err = meter.NewLink(target.Endpoint, 50*time.Millisecond); err != nil {
 		return err
 	}
 	defer r.link.Close()
@@ -111,7 +111,7 @@ func (r *run) steady(ctx context.Context, d time.Duration) error {
 	if err := meter.MakeBucket(ctx, store.Endpoint, "bench"); err != nil {
 		return err
 	}
-	before, body, limiter, load := r.link.requests.Load(), make([]byte, 4<<10), rate.NewLimiter(500,
+	before, body, limiter, load := r.link.Requests.Load(), make([]byte, 4<<10), rate.NewLimiter(500,
 		50), meter.NewLoad(store.Endpoint+"/bench/", 16)
 	var g errgroup.Group
 	var puts float64
@@ -134,7 +134,7 @@ func (r *run) steady(ctx context.Context, d time.Duration) error {
 	}
 	err = g.Wait()
 	fmt.Printf("%.0f PUTs a second: at most %.0f s behind, %.1f requests a minute\n", puts, behind.Seconds(),
-		float64(r.link.requests.Load()-before)/d.Minutes())
+		float64(r.link.Requests.Load()-before)/d.Minutes())
 	return err
 }
 

@@ -193,15 +193,6 @@ type result struct {
 	peak                      int64 // MiB of memory
 }
 
-// relativeTo returns the median ratio to the values of the same round.
-func relativeTo(first, v []float64) float64 {
-	ratios := make([]float64, len(v))
-	for i := range v {
-		ratios[i] = v[i] / first[i]
-	}
-	return meter.Median(ratios)
-}
-
 func report(j job, stores []*store, results []result) error {
 	fmt.Println(j)
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
@@ -211,7 +202,7 @@ func report(j job, stores []*store, results []result) error {
 		rate := meter.Median(r.rate)
 		fmt.Fprintf(w, "%s\t%.2f\t%.0f\t%.1f\t%.1f\t%.2f\t%.2f\t%d\n", s.path, rate, rate*float64(j.size)/1e6,
 			meter.Median(r.user), meter.Median(r.system),
-			relativeTo(results[0].rate, r.rate), relativeTo(results[0].total, r.total), r.peak)
+			meter.RelativeTo(results[0].rate, r.rate), meter.RelativeTo(results[0].total, r.total), r.peak)
 	}
 	if j.size == meter.Large && !j.get {
 		fmt.Fprintf(w, "MD5, one core\t\t%.0f\n", meter.MD5(make([]byte, meter.Large)))

@@ -29,7 +29,7 @@ func markdownTable(jobs []job, stores []*store, results [][]result) string {
 			if k == first {
 				return j.formatRate(meter.Median(results[i][k].rate))
 			}
-			return fmt.Sprintf("×%.1f", relativeTo(results[i][first].rate, results[i][k].rate))
+			return fmt.Sprintf("×%.1f", meter.RelativeTo(results[i][first].rate, results[i][k].rate))
 		})
 	}
 	table += row("start and a first upload", func(k int) string {

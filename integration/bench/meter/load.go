@@ -61,9 +61,9 @@ func (l *Load) Rate(ctx context.Context, d time.Duration, do func(ctx context.Co
 	return float64(done.Load()) / time.Since(start).Seconds(), nil
 }
 
-// Put stores body under a key and checks for 200.
-func (l *Load) Put(ctx context.Context, key string, body []byte) error {
-	return l.send(ctx, http.MethodPut, key, body, 0)
+// Put stores body under a key and checks for 200. The headers are pairs of a name and a value.
+func (l *Load) Put(ctx context.Context, key string, body []byte, headers ...string) error {
+	return l.send(ctx, http.MethodPut, key, body, 0, headers...)
 }
 
 // Delete deletes a key and checks for 204.
@@ -71,14 +71,19 @@ func (l *Load) Delete(ctx context.Context, key string) error {
 	return l.send(ctx, http.MethodDelete, key, nil, 0)
 }
 
-// Get reads a key whole and checks the status and the length.
-func (l *Load) Get(ctx context.Context, key string, size int64) error {
-	return l.send(ctx, http.MethodGet, key, nil, size)
+// Get reads a key, or the range or part that the request names, and checks the status and the length.
+func (l *Load) Get(ctx context.Context, key string, size int64, headers ...string) error {
+	return l.send(ctx, http.MethodGet, key, nil, size, headers...)
+}
+
+// Post sends a form, and checks the status and the length of the response.
+func (l *Load) Post(ctx context.Context, key string, form []byte, size int64) error {
+	return l.send(ctx, http.MethodPost, key, form, size)
 }
 
 // send discards the body of the response, which must have at least size bytes.
-func (l *Load) send(ctx context.Context, method, key string, body []byte, size int64) error {
-	resp, err := l.Open(ctx, method, key, bytes.NewReader(body), int64(len(body)))
+func (l *Load) send(ctx context.Context, method, key string, body []byte, size int64, headers ...string) error {
+	resp, err := l.Open(ctx, method, key, bytes.NewReader(body), int64(len(body)), headers...)
 	if err != nil {
 		return err
 	}
@@ -90,6 +95,8 @@ func (l *Load) send(ctx context.Context, method, key string, body []byte, size i
 	want := http.StatusOK
 	if method == http.MethodDelete {
 		want = http.StatusNoContent
+	} else if resp.Header.Get("Content-Range") != "" {
+		want = http.StatusPartialContent
 	}
 	if resp.StatusCode != want || n < size {
 		return fmt.Errorf("%s %s: %s, %d bytes", method, l.Endpoint+key, resp.Status, n)
@@ -109,4 +116,13 @@ func Median(v []float64) float64 {
 	s := slices.Clone(v)
 	slices.Sort(s)
 	return s[len(s)/2]
+}
+
+// RelativeTo returns the median ratio to the values of the same round.
+func RelativeTo(first, v []float64) float64 {
+	ratios := make([]float64, len(v))
+	for i := range v {
+		ratios[i] = v[i] / first[i]
+	}
+	return Median(ratios)
 }

@@ -15,6 +15,18 @@ import (
 // ozone, which get the same command line. Each has default settings and checks signatures. Relative folders are
 // temporary. wrapper is a command that runs the program, such as "nice". MakeBucket waits until the store serves S3.
 func StartStore(ctx context.Context, program, folders string, wrapper ...string) (*harness.Store, error) {
+	s, err := NewStore(program, folders, wrapper...)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Start(ctx); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// NewStore is StartStore without the start, for a caller that adds settings.
+func NewStore(program, folders string, wrapper ...string) (*harness.Store, error) {
 	program, err := exec.LookPath(program)
 	if err == nil {
 		program, err = filepath.Abs(program)
@@ -41,9 +53,6 @@ func StartStore(ctx context.Context, program, folders string, wrapper ...string)
 		s.Endpoint = "http://127.0.0.1:8333"
 		p.Env = []string{"AWS_ACCESS_KEY_ID=" + harness.RootUser, "AWS_SECRET_ACCESS_KEY=" + harness.RootPassword}
 		p.Args = []string{"server", "-dir=" + s.Dir, "-ip=127.0.0.1", "-master.telemetry=false", "-s3"}
-	}
-	if err := s.Start(ctx); err != nil {
-		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }

@@ -1,4 +1,4 @@
-package backup
+package meter
 
 import (
 	"context"
@@ -13,23 +13,21 @@ import (
 	"golang.org/x/time/rate"
 )
 
-const (
-	linkDelay = 50 * time.Millisecond
-	linkRate  = 100e6 // bytes a second
-)
+const linkRate = 100e6 // bytes a second
 
-// link is a proxy with the delay and the rate of a line to another site.
-type link struct {
+// Link is a proxy with the delay and the rate of a line to another site.
+type Link struct {
 	*httptest.Server
-	requests atomic.Int64
+	Requests atomic.Int64
 }
 
-func newLink(to string) (*link, error) {
+// NewLink returns a link of 100 MB/s to a URL. It adds roundTrip to each request. The caller closes the link.
+func NewLink(to string, roundTrip time.Duration) (*Link, error) {
 	target, err := url.Parse(to)
 	if err != nil {
 		return nil, err
 	}
-	l, limit := &link{}, rate.NewLimiter(linkRate, 1<<20)
+	l, limit := &Link{}, rate.NewLimiter(linkRate, 1<<20)
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	proxy.Transport = &http.Transport{MaxIdleConnsPerHost: 64}
 	proxy.ModifyResponse = func(r *http.Response) error {
@@ -37,8 +35,8 @@ func newLink(to string) (*link, error) {
 		return nil
 	}
 	l.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		l.requests.Add(1)
-		time.Sleep(linkDelay)
+		l.Requests.Add(1)
+		time.Sleep(roundTrip)
 		r.Body = limited{r.Body, limit}
 		proxy.ServeHTTP(w, r)
 	}))
