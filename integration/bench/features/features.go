@@ -87,14 +87,14 @@ func (b *bench) run(ctx context.Context, rows []row) (err error) {
 	var results []result
 	var failures []error
 	for _, r := range rows {
-		if ctx.Err() != nil {
-			break
-		}
 		if r.needs&goofys != 0 && b.programs["goofys"] == "" {
 			continue
 		}
 		began := time.Now()
 		res, err := b.measure(ctx, r)
+		if ctx.Err() != nil {
+			break // the table has the rows that were done before the interrupt
+		}
 		progress := "ratio " + formatRatio(res.ratio(large, wallTime))
 		if err != nil {
 			res = result{row: r, failed: true}

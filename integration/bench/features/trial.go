@@ -142,8 +142,8 @@ func (t *trial) measure(operations func() (times []float64, err error)) error {
 	if err != nil {
 		return err
 	}
-	t.serverPeaks = []func() int64{meter.WatchMemory(t.store.pids()...)}
-	daemonPeak := meter.WatchMemory(t.daemons...)
+	t.serverPeaks = []func() int64{meter.WatchMemorySparingly(t.store.pids()...)}
+	daemonPeak := meter.WatchMemorySparingly(t.daemons...)
 	times, err := operations()
 	after, timeErr := t.processorTimes()
 	t.sample.client.peak = daemonPeak() + t.commands.peak
@@ -176,7 +176,7 @@ func (t *trial) processorTimes() (processorTimes, error) {
 func (t *trial) startStore() error {
 	err := t.store.start(t.ctx)
 	if t.serverPeaks != nil {
-		t.serverPeaks = append(t.serverPeaks, meter.WatchMemory(t.store.pids()...))
+		t.serverPeaks = append(t.serverPeaks, meter.WatchMemorySparingly(t.store.pids()...))
 	}
 	return err
 }

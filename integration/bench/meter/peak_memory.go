@@ -22,6 +22,12 @@ func WatchMemory(roots ...int) (stop func() int64) {
 	return watchMemory(samplePeriod, func() []int { return ProcessTree(roots...) })
 }
 
+// WatchMemorySparingly is like WatchMemory, for a caller that also measures its own processor time. It samples less
+// often, which suits servers, because they return memory slowly.
+func WatchMemorySparingly(roots ...int) (stop func() int64) {
+	return watchMemory(10*samplePeriod, func() []int { return ProcessTree(roots...) })
+}
+
 // WatchMemory is like the function WatchMemory, for whichever processes are in the group.
 func (g Cgroup) WatchMemory() (stop func() int64) {
 	return watchMemory(samplePeriod, func() []int { return readPIDs(filepath.Join(string(g), "cgroup.procs")) })
