@@ -19,8 +19,9 @@ type copier struct {
 	wanted                              func(name string, e entry) bool
 	recursive, moves, hasSeveralSources bool
 
-	targets transfer.Targets // only the goroutine that starts the jobs uses them
-	synced  syncedFolders
+	targets   transfer.Targets // only the goroutine that starts the jobs uses them
+	synced    syncedFolders
+	originals originals
 }
 
 // job is the copy of from/name to to/newName.
@@ -103,26 +104,26 @@ func (c *copier) run(ctx context.Context, j job, meter *transfer.Meter) error {
 }
 
 // copy copies one file, and prints both paths. The copy inherits the metadata, tags and encryption of the source,
-// except for those that the flags set. It returns the ETag of what it has copied, or "" for a local file.
-func (c *copier) copy(ctx context.Context, j job, meter *transfer.Meter) (etag string, err error) {
+// except for those that the flags set. If the source is an object, it returns the version that it has copied.
+func (c *copier) copy(ctx context.Context, j job, meter *transfer.Meter) (copied minio.ObjectInfo, err error) {
 	from, fromBucket := j.from.(bucketFolder)
 	to, toBucket := j.to.(bucketFolder)
 	needsDownload := true
 	if fromBucket && toBucket && from.sharesStoreWith(to) {
-		etag, err = to.copyInStore(ctx, from, j.name, j.newName, c.options, meter)
+		copied, err = to.copyInStore(ctx, from, j.name, j.newName, c.options, meter)
 		needsDownload = refusesToCopy(err)
 	}
 	if needsDownload {
-		etag, err = c.copyBytes(ctx, j, meter)
+		copied, err = c.copyBytes(ctx, j, meter)
 	}
-	return etag, c.printIfOK(err, "`%s` -> `%s`\n", j.source(), j.target())
+	return copied, c.printIfOK(err, "`%s` -> `%s`\n", j.source(), j.target())
 }
 
 // copyBytes reads the source of a job, and writes it to the target.
-func (c *copier) copyBytes(ctx context.Context, j job, meter *transfer.Meter) (etag string, _ error) {
+func (c *copier) copyBytes(ctx context.Context, j job, meter *transfer.Meter) (copied minio.ObjectInfo, _ error) {
 	content, inherited, size, err := j.from.get(ctx, j.name)
 	if err != nil {
-		return "", err
+		return copied, err
 	}
 	defer func() { _ = content.Close() }()
 
@@ -131,10 +132,10 @@ func (c *copier) copyBytes(ctx context.Context, j job, meter *transfer.Meter) (e
 		options.ServerSideEncryption = bucket.encryptionOfCopy(ctx, j.from, j.name, inherited.ServerSideEncryption)
 	}
 	if err := j.to.put(ctx, j.newName, content, size, options, meter); err != nil {
-		return "", fmt.Errorf("%s: %w", j.newName, err)
+		return copied, fmt.Errorf("%s: %w", j.newName, err)
 	}
 	if object, ok := content.(*download); ok {
-		etag = object.info.ETag
+		copied = object.info
 	}
-	return etag, nil
+	return copied, nil
 }

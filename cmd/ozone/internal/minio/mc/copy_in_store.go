@@ -29,16 +29,16 @@ func (b bucketFolder) sharesStoreWith(other bucketFolder) bool {
 	return b.EndpointURL().String() == other.EndpointURL().String() && b.accessKey == other.accessKey
 }
 
-// copyInStore makes the store copy from/name to b/newName, and returns the ETag of the source. given has the flags.
+// copyInStore makes the store copy from/name to b/newName, and describes the source. given has the flags.
 func (b bucketFolder) copyInStore(ctx context.Context, from bucketFolder, name, newName string,
-	given minio.PutObjectOptions, meter *transfer.Meter) (etag string, _ error) {
+	given minio.PutObjectOptions, meter *transfer.Meter) (minio.ObjectInfo, error) {
 	source, err := from.StatObject(ctx, from.bucket, from.key+name, minio.StatObjectOptions{VersionID: from.version})
 	if err != nil {
-		return "", err
+		return source, err
 	}
 	inherited, err := propertiesOf(source)
 	if err != nil {
-		return "", err
+		return source, err
 	}
 	if inherited.ServerSideEncryption != nil { // a copy does not inherit it by itself
 		given.ServerSideEncryption = b.encryptionOfCopy(ctx, from, name, inherited.ServerSideEncryption)
@@ -74,21 +74,21 @@ func (b bucketFolder) copyInStore(ctx context.Context, from bucketFolder, name, 
 	}
 	if err == nil {
 		meter.Add(source.Size)
-		return source.ETag, nil
+		return source, nil
 	}
 
 	// AWS copies at most 5 GiB in one request, and a proxy may not wait for a long one.
 	status := minio.ToErrorResponse(err).StatusCode
 	mayBeTooLarge := status == http.StatusBadRequest || status == http.StatusGatewayTimeout
 	if !mayBeTooLarge || source.Size <= copyPart {
-		return "", err
+		return source, err
 	}
 	if inherited.UserTags, err = from.tagsOf(ctx, name, source); err != nil {
-		return "", err
+		return source, err
 	}
 	upload, err := b.beginUpload(ctx, b.key+newName, withMetadataOf(inherited, given))
 	if err != nil {
-		return "", err
+		return source, err
 	}
 	defer upload.abortUnlessComplete(ctx)
 	partSize := max(copyPart, source.Size/maxParts+1)
@@ -109,10 +109,10 @@ func (b bucketFolder) copyInStore(ctx context.Context, from bucketFolder, name, 
 		})
 	}
 	if err := sending.Wait(); err != nil {
-		return "", err
+		return source, err
 	}
 	_, err = upload.complete(ctx, count)
-	return source.ETag, err
+	return source, err
 }
 
 // refusesToCopy reports whether a download and an upload may succeed after this error of copyInStore: a policy may

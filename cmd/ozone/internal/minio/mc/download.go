@@ -134,6 +134,12 @@ func (d *download) Read(p []byte) (n int, _ error) {
 	return n, nil
 }
 
+// WriteTo gives io.Copy a buffer that suits the object. Its own is too large for small ones, and costs large ones many
+// system calls.
+func (d *download) WriteTo(w io.Writer) (int64, error) {
+	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{d}, make([]byte, min(d.info.Size+1, 512<<10)))
+}
+
 // verify returns errDiffers unless the bytes that were read have the length and the digest of the object. It is called
 // when the body has ended, or has reached the expected length.
 func (d *download) verify() error {

@@ -94,6 +94,10 @@ func TestFailedUploadRepeatsTheDownload(t *testing.T) {
 		}
 		return nil
 	})
+	large := strings.Repeat("content", smallFile) // a small one stays in memory
+	c.put("my/source/key", large)
 	c.must("cp my/source/key proxy/copies/")
-	c.contains("cat my/copies/key", "content")
+	if got := c.must("cat my/copies/key"); got != large {
+		t.Errorf("the copy has %d bytes, want the %d of the source", len(got), len(large))
+	}
 }

@@ -1,8 +1,11 @@
 package mc
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -182,13 +185,26 @@ func (b bucketFolder) encryptionOfCopy(ctx context.Context, from folder, name st
 	return encrypt.NewSSE() // another store has other keys, and perhaps no KMS
 }
 
+// smallFile is the size up to which an upload is signed as a whole. Signing it in chunks takes more memory than that.
+const smallFile = 64 << 10
+
 func (b bucketFolder) put(ctx context.Context, name string, content io.Reader, size int64,
 	o minio.PutObjectOptions, meter io.Writer) (err error) {
 	o.Progress = progressHook{meter}
 	var made minio.UploadInfo
-	if size == transfer.UnknownSize {
+	switch {
+	case size == transfer.UnknownSize:
 		made, err = b.putStream(ctx, b.key+name, content, streamStages(), o)
-	} else {
+	case size <= smallFile:
+		whole := make([]byte, size)
+		if _, err := io.ReadFull(content, whole); err != nil {
+			return err
+		}
+		digest := sha256.Sum256(whole)
+		o.DisableContentSha256 = true // for each chunk
+		made, err = minio.Core{Client: b.Client}.PutObject(ctx, b.bucket, b.key+name, bytes.NewReader(whole), size,
+			"" /* MD5 */, hex.EncodeToString(digest[:]), o)
+	default:
 		made, err = b.PutObject(ctx, b.bucket, b.key+name, content, size, o)
 	}
 	if err != nil || o.ServerSideEncryption == nil {

@@ -6,16 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"sync"
-	"syscall"
 	"time"
 
-	"github.com/minio/minio-go/v7"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
@@ -45,7 +40,7 @@ func (c *copier) move(ctx context.Context, j job, meter *transfer.Meter) error {
 		}
 		awaitNewDate(ctx, original.ModTime(), 0)
 	}
-	etag, err := c.copy(ctx, j, meter)
+	copied, err := c.copy(ctx, j, meter)
 	if err != nil {
 		return err
 	}
@@ -55,26 +50,24 @@ func (c *copier) move(ctx context.Context, j job, meter *transfer.Meter) error {
 		}
 	}
 
-	errChanged := fmt.Errorf("%s was overwritten during the move, and has not been deleted", j.name)
-	if fromLocal {
-		now, err := os.Stat(source.path(j.name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the file behind a link may have moved too
-			return err
-		}
-		if err == nil && hasChanged(original, now) {
-			return errChanged
-		}
-	} else if etag != "" {
-		ctx = context.WithValue(ctx, ifMatchKey{}, new(`"`+etag+`"`))
+	if bucket, isRemote := j.from.(bucketFolder); isRemote {
+		return c.originals.delete(ctx, bucket, j.name, copied)
 	}
-	err = j.from.remove(ctx, j.name)
-	switch code := minio.ToErrorResponse(err).Code; {
-	case code == minio.PreconditionFailed:
-		return errChanged
-	case code == minio.NoSuchKey || errors.Is(err, fs.ErrNotExist): // somebody else has deleted the original
+	now, err := os.Stat(source.path(j.name))
+	if err == nil && hasChanged(original, now) {
+		return overwrittenError(j.name)
+	}
+	if err == nil || errors.Is(err, fs.ErrNotExist) { // the file behind a link may have moved too
+		err = source.remove(ctx, j.name)
+	}
+	if errors.Is(err, fs.ErrNotExist) { // somebody else has deleted the original
 		return nil
 	}
 	return err
+}
+
+func overwrittenError(name string) error {
+	return fmt.Errorf("%s was overwritten during the move, and has not been deleted", name)
 }
 
 // hasChanged reports whether a file has been replaced or written to. The date of a pipe says nothing.
@@ -94,42 +87,4 @@ func awaitNewDate(ctx context.Context, changed time.Time, unit time.Duration) {
 	if rest > 0 && changed.Before(time.Now()) { // a date in the future could make us wait for very long
 		ticks.Sleep(ctx, rest)
 	}
-}
-
-// syncedFolders are the local folders whose paths survive a power failure. It is safe for concurrent use.
-type syncedFolders struct {
-	mu    sync.Mutex
-	names transfer.Names[struct{}]
-}
-
-// syncFile puts a file on stable storage, with the names that lead to it.
-func (s *syncedFolders) syncFile(file string) error {
-	dir := absolute(filepath.Dir(file))
-	if err := errors.Join(atomicfile.Sync(file), syncFolder(dir)); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var synced []string
-	for ; dir != filepath.Dir(dir) && s.names.Find(dir) == nil; dir = filepath.Dir(dir) {
-		if err := syncFolder(filepath.Dir(dir)); err != nil {
-			return err
-		}
-		synced = append(synced, dir)
-	}
-	for _, dir := range synced {
-		s.names.Add(dir, struct{}{})
-	}
-	return nil
-}
-
-// syncFolder syncs the names in a folder, unless the user may not read it, or its file system has no such call.
-func syncFolder(dir string) error {
-	err := atomicfile.Sync(dir)
-	for _, cannot := range []error{fs.ErrPermission, errors.ErrUnsupported, syscall.EINVAL, syscall.EROFS} {
-		if errors.Is(err, cannot) {
-			return nil
-		}
-	}
-	return err
 }

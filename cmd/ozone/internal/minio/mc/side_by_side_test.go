@@ -230,7 +230,7 @@ func TestFilesMoveSideBySide(t *testing.T) {
 	for _, row := range [][2]string{
 		{"PUT", "cp -r dir/ slow/bucket/a/"}, {"PUT", "cp dir/file dir/second slow/bucket/b/"},
 		{"PUT", "mirror dir slow/bucket/c"}, {"GET", "mirror slow/bucket/c down"},
-		{"DELETE", "mv -r slow/bucket/a/ slow/bucket/d/"}, {"DELETE", "mirror --remove " + t.TempDir() + " slow/bucket/c"},
+		{"PUT", "mv -r slow/bucket/a/ slow/bucket/d/"}, {"DELETE", "mirror --remove " + t.TempDir() + " slow/bucket/c"},
 	} {
 		awaited.Store(row[0])
 		c.must(row[1])
