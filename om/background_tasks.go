@@ -16,11 +16,12 @@ import (
 // never is the interval of a task that runs only once per term, and whenever its Due function returns true.
 const never = time.Duration(math.MaxInt64 / 4)
 
-// The lanes that several tasks share. The tasks of one lane run one after the other.
+// The lanes that several tasks share, or that events wake. The tasks of one lane run one after the other.
 const (
 	containersLane = "containers"
 	rowsLane       = "rows"
 	expiryLane     = "lifecycle"
+	restoreLane    = "restore"
 )
 
 // backgroundTasks returns all background work of the leader, except the delivery of events.
@@ -48,6 +49,7 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 			Every: checkPollInterval, Due: s.checkIsRequested, Long: true,
 		},
 		{Name: "count uses of keys", Lane: "keys", Batch: s.asLeader(s.countKeyUses), Long: true},
+		{Name: "deliver orders of a restore", Lane: restoreLane, Batch: s.asLeader(s.deliverRestoreOrders)},
 		{Name: "keep history", Lane: rowsLane, Batch: s.history.Batch},
 		{Name: "measure shared history", Lane: rowsLane, Batch: s.history.MeasureSharing, Long: true},
 		{
@@ -155,6 +157,7 @@ func (s *Server) oldestRepair() time.Duration {
 }
 
 func (s *Server) repairReplicas(ctx context.Context, t *leaderState) error {
+	defer s.hurryRestore(t, restoreLane) // the round may have given orders
 	return t.repair.Run(ctx, time.Now(), s.member.Clocks.Lag())
 }
 

@@ -6,6 +6,7 @@ package om
 import (
 	"cmp"
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,8 @@ const noGateway = "no gateway serves the backup yet: one must run with the passw
 // backupNode is what the leader knows of the backup during a restore.
 type backupNode struct {
 	offer atomic.Pointer[ompb.GetBackupState] // the last one that was accepted
+
+	listIsStale atomic.Bool // a container has left the backup since listedAt
 
 	mu          ticks.Mutex
 	address     string
@@ -132,7 +135,8 @@ func (s *Server) newBackupState(leader *leaderState, req *ompb.GetBackupState) *
 // containers still exist only in the backup. The caller holds backup.mu.
 func (s *Server) readBackupTables(backup *backupNode, out *ompb.BackupState) (containersToRestore int, err error) {
 	// Listing those containers takes a scan of all containers, so the list is cached for a few seconds.
-	needsRefresh := out.Restoring && time.Since(backup.listedAt) > backupListMaxAge
+	isOutdated := backup.listIsStale.Swap(false) || time.Since(backup.listedAt) > backupListMaxAge
+	needsRefresh := out.Restoring && isOutdated
 	err = s.node.View(func(tx *table.Txn) error {
 		out.PurgedNs = table.Backup.Get(tx, nil).GetPurgedNs()
 		out.Restore = table.Restore.Get(tx, nil)
@@ -188,8 +192,40 @@ func (s *Server) considerOffer(ctx context.Context, leader *leaderState, offer *
 	err := s.simulateBackupHeartbeat(ctx, leader)
 	if !hadGateway {
 		leader.repair.RunSoon() // the backup has just become readable, so its containers can be copied
+		s.hurryRestore(leader, containersLane)
 	}
 	return err
+}
+
+// copiesFromBackup reports whether a restore is filling the disks.
+func (t *leaderState) copiesFromBackup() bool {
+	return t.nodes.State(ompb.BackupNode) == ompb.Decommissioning
+}
+
+// hurryRestore wakes a lane of the background tasks if a restore is filling the disks. Somebody waits for that, and
+// each batch of containers would otherwise wait for the interval of the tasks before and after its copy.
+func (s *Server) hurryRestore(leader *leaderState, lane string) {
+	if leader.copiesFromBackup() {
+		s.tasks.Wake(lane)
+	}
+}
+
+// deliverRestoreOrders has the datanodes fetch their new orders during a restore, instead of at their next regular
+// heartbeat. Orders travel only in the responses to heartbeats, and a probe causes one.
+func (s *Server) deliverRestoreOrders(ctx context.Context, leader *leaderState) error {
+	if !leader.copiesFromBackup() {
+		return nil
+	}
+	var probes sync.WaitGroup
+	for _, info := range leader.nodes.All() {
+		id := info.Node.Id
+		if id != ompb.BackupNode && leader.orders.HasUnsent(id) {
+			// After a failure, the orders wait for the regular heartbeat.
+			probes.Go(func() { s.probeDatanode(ctx, info.Node, &dnpb.ProbeRequest{Node: id, Term: leader.term}) })
+		}
+	}
+	probes.Wait()
+	return nil
 }
 
 // hasGateway reports whether a gateway has recently offered to serve the blocks of the backup. The caller holds b.mu.

@@ -50,5 +50,6 @@ func (s *Server) proposeNodeState(ctx context.Context, req *ompb.Request) (*ompb
 		return proposeErr
 	})
 	leader.repair.RunSoon()
+	s.hurryRestore(leader, containersLane)
 	return resp, err
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -202,8 +203,9 @@ func TestObjectsInLostShardsAreNamed(t *testing.T) {
 	until(t, []*fakeNode{first}, "all are missing", has("3 objects cannot be read", "/s3v/bucket/a", "/s3v/bucket/b", "/s3v/bucket/c"))
 }
 
-// answerProbes gives the datanode a data port at which it answers probes.
-func (n *fakeNode) answerProbes() {
+// answerProbes gives the datanode a data port at which it answers probes, and counts them.
+func (n *fakeNode) answerProbes() *atomic.Int64 {
+	var probes atomic.Int64
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		n.t.Fatal(err)
@@ -211,6 +213,7 @@ func (n *fakeNode) answerProbes() {
 	server := rpc.NewServer(zerolog.Nop())
 	server.Key = n.s.adminKey
 	rpc.Unary(server, "dn.Probe", func(context.Context, *dnpb.ProbeRequest) (*dnpb.ProbeResponse, error) {
+		probes.Add(1)
 		return &dnpb.ProbeResponse{}, nil
 	})
 	go func() { _ = server.Serve(listener) }()
@@ -218,6 +221,7 @@ func (n *fakeNode) answerProbes() {
 	n.beat = proto.CloneOf(n.beat)
 	n.beat.Node.Address = listener.Addr().String()
 	n.heartbeat()
+	return &probes
 }
 
 func TestDatanodesThatDoNotAnswerTakeNoObjects(t *testing.T) {

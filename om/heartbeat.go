@@ -136,6 +136,9 @@ func (s *Server) processReports(leader *leaderState, hb *dnpb.Heartbeat) (wantFu
 	wantFullReport = s.view.Heartbeat(hb)
 	leader.orders.Done(nodeID, hb.DoneOrders)
 	leader.orders.Fail(nodeID, hb.FailedOrders)
+	if len(hb.DoneOrders) > 0 {
+		s.hurryRestore(leader, containersLane) // a copy may have arrived
+	}
 	if hb.Copying { // the datanode is busy copying blocks, so its remaining orders must not time out
 		leader.repair.ReportProgress(nodeID, hb.CopiedBytes)
 	}

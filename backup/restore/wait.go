@@ -20,6 +20,9 @@ import (
 // unreadablePatience is how long the backup may be unreadable before "ozone backup wait" gives up.
 const unreadablePatience = 30 * time.Second
 
+// pollEvery is the pause between two questions for the state of the restore, which om has in memory.
+const pollEvery = 50 * time.Millisecond
+
 // Wait has a restored store copy all its data from the backup to its disks, and returns nil when the store does not
 // need the backup any more. If the final verification takes long, Wait writes to notices what it is waiting for.
 func Wait(ctx context.Context, c *client.Client, notices io.Writer) error {
@@ -123,7 +126,7 @@ func awaitMissingBlocksKnown(ctx context.Context, notices io.Writer, c *client.C
 		if !state.Checking {
 			return waited, nil
 		}
-		if polls == 20 { // after ten seconds; a short wait needs no notice
+		if polls == int(10*time.Second/pollEvery) { // a short wait needs no notice
 			_, _ = fmt.Fprintln(notices, "Waiting until all datanodes have compared their blocks with the metadata.")
 		}
 		if !ticks.Sleep(ctx, time.Second/2) {

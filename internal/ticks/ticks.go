@@ -13,6 +13,11 @@ import (
 // All ticks but the first are aligned to the clock: with an interval of one second, they fall on whole seconds. This
 // lets the loops of an idle process wake up together, which matters because a wake-up costs more than their work.
 func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
+	return EveryOrWoken(ctx, interval, nil)
+}
+
+// EveryOrWoken is like Every, but also yields whenever wake receives a value.
+func EveryOrWoken(ctx context.Context, interval time.Duration, wake <-chan struct{}) iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
 		timer := time.NewTimer(interval)
 		defer timer.Stop()
@@ -21,6 +26,10 @@ func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 			case now := <-timer.C:
 				timer.Reset(AlignedInterval(interval))
 				if !yield(now) {
+					return
+				}
+			case <-wake:
+				if !yield(time.Now()) {
 					return
 				}
 			case <-ctx.Done():

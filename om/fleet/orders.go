@@ -136,6 +136,18 @@ func (o *Orders) Pending(nodeID string, now time.Time, limit int) []*dnpb.Order 
 	return out
 }
 
+// HasUnsent reports whether a node has an order that Pending has never returned.
+func (o *Orders) HasUnsent(nodeID string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, ord := range o.byNode[nodeID] {
+		if ord.sent.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
 // Count returns the number of unfinished orders to all nodes.
 func (o *Orders) Count() int {
 	o.mu.Lock()

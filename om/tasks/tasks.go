@@ -53,18 +53,28 @@ type Runner struct {
 	tasks   []*Task
 	leading func() (term uint64, ok bool)
 	log     zerolog.Logger
+	wake    map[string]chan struct{} // by lane
 }
 
 // New returns a Runner, and registers the metric of each task. Run starts it.
 func New(tasks []*Task, leading func() (uint64, bool), log zerolog.Logger, registry prometheus.Registerer) *Runner {
-	r := &Runner{tasks, leading, log}
+	r := &Runner{tasks, leading, log, map[string]chan struct{}{}}
 	for _, t := range tasks {
+		r.wake[t.Lane] = make(chan struct{}, 1)
 		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ozone_om_task_backlog_seconds", ConstLabels: prometheus.Labels{"task": t.Name},
 			Help: "For how long the oldest work of a background task has been due (leader).",
 		}, func() float64 { return r.backlog(t).Seconds() }))
 	}
 	return r
+}
+
+// Wake has a lane look for due tasks now, instead of at the end of the interval.
+func (r *Runner) Wake(lane string) {
+	select {
+	case r.wake[lane] <- struct{}{}:
+	default: // it is about to look anyway
+	}
 }
 
 // Run looks for due tasks at an interval, until ctx ends. The tasks of one lane take turns, and the lanes run in
@@ -75,9 +85,9 @@ func (r *Runner) Run(ctx context.Context, interval time.Duration) {
 		lanes[t.Lane] = append(lanes[t.Lane], t)
 	}
 	var running sync.WaitGroup
-	for _, lane := range lanes {
+	for name, lane := range lanes {
 		running.Go(func() {
-			for range ticks.Every(ctx, interval) {
+			for range ticks.EveryOrWoken(ctx, interval, r.wake[name]) {
 				// Only the tasks that have more to do go on at once. The others get their turn once in an interval, or
 				// else their cost would be multiplied by the number of batches of their neighbours.
 				lastFullRound := time.Now()
