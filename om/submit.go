@@ -228,6 +228,7 @@ func (s *Server) answerAsLeader(ctx context.Context, req *ompb.Request) (*ompb.R
 	case *ompb.Request_LeaseJob:
 		return s.leaseJob(ctx, leader, op.LeaseJob)
 	case *ompb.Request_RelayTargetTest:
+		leader.targetTests.awaitNews(ctx, op.RelayTargetTest)
 		tests, err := leader.targetTests.relay(time.Now(), op.RelayTargetTest.GetTest())
 		return &ompb.Response{Result: &ompb.Response_TargetTests{TargetTests: tests}}, err
 	case *ompb.Request_ChangeDisks:
@@ -312,6 +313,9 @@ func (s *Server) afterCommit(ctx context.Context, req *ompb.Request, resp *ompb.
 		}
 		if req.GetSetBucket().GetReplicationConfig() != nil {
 			s.schemeChanged(ctx, leader)
+		}
+		if req.GetChangeTargets() != nil {
+			leader.targetTests.announce()
 		}
 	}
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -95,8 +96,8 @@ func TestPresignedIsNoHealthCheck(t *testing.T) {
 	}
 }
 
-func (*switchedStore) PendingTargetTests(context.Context) ([]client.TargetTest, error) {
-	return nil, nil
+func (*switchedStore) AwaitTargetNews(context.Context, uint64, time.Duration) (client.TargetNews, error) {
+	return client.TargetNews{}, nil
 }
 
 func (*switchedStore) ReportProblems(context.Context, string, []problems.Found) error { return nil }

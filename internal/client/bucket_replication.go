@@ -238,7 +238,7 @@ type TargetTest struct {
 //
 // Before a command registers a target, a gateway must confirm that it can use the target. om acts as a mailbox between
 // the two, and keeps each test for some seconds. The command posts the test repeatedly until it comes back Done. A
-// gateway finds the test with PendingTargetTests, runs it, and posts the result, also with this method.
+// gateway finds the test with AwaitTargetNews, runs it, and posts the result, also with this method.
 func (c *Client) RelayTargetTest(ctx context.Context, test TargetTest) (TargetTest, error) {
 	resp, err := c.submit(ctx, ompb.New(&ompb.RelayTargetTest{Test: &ompb.TargetTest{
 		Id:      test.ID,
@@ -256,10 +256,18 @@ func (c *Client) RelayTargetTest(ctx context.Context, test TargetTest) (TargetTe
 	return test, nil
 }
 
-// PendingTargetTests returns the tests that no gateway has done yet.
-func (c *Client) PendingTargetTests(ctx context.Context) ([]TargetTest, error) {
-	resp, err := c.submit(ctx, ompb.New(&ompb.RelayTargetTest{}))
-	return mapSlice(resp.GetTargetTests().GetTests(), targetTestFrom), err
+// TargetNews is what a gateway learns from AwaitTargetNews.
+type TargetNews struct {
+	ID      uint64       // 0: om cannot wait for news, because it is of an earlier release
+	Pending []TargetTest // that no gateway has done yet
+}
+
+// AwaitTargetNews waits until a test is posted or any target is changed, but at most for longest. seen is the ID of the
+// previous result, or 0.
+func (c *Client) AwaitTargetNews(ctx context.Context, seen uint64, longest time.Duration) (TargetNews, error) {
+	resp, err := c.submit(ctx, ompb.New(&ompb.RelayTargetTest{SeenNews: seen, WaitMs: uint32(longest.Milliseconds())}))
+	tests := resp.GetTargetTests()
+	return TargetNews{ID: tests.GetNews(), Pending: mapSlice(tests.GetTests(), targetTestFrom)}, err
 }
 
 func targetTestFrom(t *ompb.TargetTest) TargetTest {

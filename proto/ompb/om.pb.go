@@ -5712,8 +5712,11 @@ func (x *ListTargets) GetRef() *BucketRef {
 // RelayTargetTest passes the test of a new target from a command to the gateways, and its result back. The response
 // has the present state of that test. Without a test, it has all tests that are not done.
 type RelayTargetTest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Test          *TargetTest            `protobuf:"bytes,1,opt,name=test,proto3" json:"test,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Test  *TargetTest            `protobuf:"bytes,1,opt,name=test,proto3" json:"test,omitempty"`
+	// Without a test: the leader waits this long for TargetTests.news to differ from seen_news.
+	WaitMs        uint32 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	SeenNews      uint64 `protobuf:"varint,3,opt,name=seen_news,json=seenNews,proto3" json:"seen_news,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5755,9 +5758,24 @@ func (x *RelayTargetTest) GetTest() *TargetTest {
 	return nil
 }
 
+func (x *RelayTargetTest) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *RelayTargetTest) GetSeenNews() uint64 {
+	if x != nil {
+		return x.SeenNews
+	}
+	return 0
+}
+
 type TargetTests struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tests         []*TargetTest          `protobuf:"bytes,1,rep,name=tests,proto3" json:"tests,omitempty"`
+	News          uint64                 `protobuf:"varint,2,opt,name=news,proto3" json:"news,omitempty"` // changes with each new test and each change of targets; 0: the om is too old to wait
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5797,6 +5815,13 @@ func (x *TargetTests) GetTests() []*TargetTest {
 		return x.Tests
 	}
 	return nil
+}
+
+func (x *TargetTests) GetNews() uint64 {
+	if x != nil {
+		return x.News
+	}
+	return 0
 }
 
 type TargetTest struct {
@@ -23822,11 +23847,14 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05rules\x18\x02 \x03(\v2\x19.ozone.om.ReplicationRuleR\x05rulesB\b\n" +
 	"\x06change\"4\n" +
 	"\vListTargets\x12%\n" +
-	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\";\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\"q\n" +
 	"\x0fRelayTargetTest\x12(\n" +
-	"\x04test\x18\x01 \x01(\v2\x14.ozone.om.TargetTestR\x04test\"9\n" +
+	"\x04test\x18\x01 \x01(\v2\x14.ozone.om.TargetTestR\x04test\x12\x17\n" +
+	"\await_ms\x18\x02 \x01(\rR\x06waitMs\x12\x1b\n" +
+	"\tseen_news\x18\x03 \x01(\x04R\bseenNews\"M\n" +
 	"\vTargetTests\x12*\n" +
-	"\x05tests\x18\x01 \x03(\v2\x14.ozone.om.TargetTestR\x05tests\"\xaa\x01\n" +
+	"\x05tests\x18\x01 \x03(\v2\x14.ozone.om.TargetTestR\x05tests\x12\x12\n" +
+	"\x04news\x18\x02 \x01(\x04R\x04news\"\xaa\x01\n" +
 	"\n" +
 	"TargetTest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12+\n" +

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -20,7 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
-// gatewayPatience is how long a command waits for its test. The gateway may have to finish other tests first.
+// gatewayPatience is how long a command waits for its test. A gateway may have to repeat it.
 const gatewayPatience = 2 * (probeTimeout + findTargetsEvery)
 
 // testKeyPrefix begins the keys of the uploads that test a target. They are never completed.
@@ -57,6 +56,7 @@ func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
 
 	// The first call submits the test. Further calls with the same ID poll for its result.
 	test := client.TargetTest{ID: rand.Text(), Source: source.Ref(), Address: address}
+	pauses := ticks.Backoff{First: 5 * time.Millisecond, Longest: busyPause}
 	for began := time.Now(); time.Since(began) < gatewayPatience; {
 		result, err := store.RelayTargetTest(ctx, test)
 		switch {
@@ -67,7 +67,7 @@ func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
 		case result.Done: // the gateway has completed the address, for example with the region
 			return store.SetTarget(ctx, ref, id, result.Address)
 		}
-		if !ticks.Sleep(ctx, busyPause) {
+		if !ticks.Sleep(ctx, pauses.Next()) {
 			return client.Target{}, ctx.Err()
 		}
 	}
@@ -79,19 +79,6 @@ func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
 
 func unusable(a client.TargetAddress, reason string) error {
 	return ozerr.New(ozerr.InvalidRequest, "%s/%s cannot be a target of this server: %s", a.URL, a.Bucket, reason)
-}
-
-// runRequestedTargetTests runs the tests of new targets that commands such as "ozone replicate" have left with om,
-// until ctx ends.
-func (s *Service) runRequestedTargetTests(ctx context.Context) {
-	for range ticks.Every(ctx, findTargetsEvery) {
-		pending, _ := s.Store.PendingTargetTests(ctx) // after an error there are none, and the loop asks again
-		var tests sync.WaitGroup
-		for _, t := range pending {
-			tests.Go(func() { s.runRequestedTargetTest(ctx, t) })
-		}
-		tests.Wait()
-	}
 }
 
 // runRequestedTargetTest runs one test of a target, and leaves the result with om for the command that has asked for

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"iter"
 	"net/http"
 	"sync"
 	"time"
@@ -22,7 +23,7 @@ import (
 // anyOwner, as the expected owner in a call to the store, accepts a bucket whoever owns it.
 const anyOwner = ""
 
-// findTargetsEvery is the interval at which a gateway asks for new targets.
+// findTargetsEvery is how long a gateway waits for news from om before it lists the targets anyway.
 const findTargetsEvery = 2 * time.Second
 
 // Service sends changes to targets. Each gateway runs a Service, and job leases assign each target to one gateway.
@@ -35,16 +36,25 @@ type Service struct {
 	Log         zerolog.Logger
 }
 
-// Run replicates until ctx ends. It regularly asks om which targets are active, and keeps a worker running for each.
+// Run replicates until ctx ends. It asks om which targets are active whenever that may have changed, and keeps a
+// worker running for each.
 func (s *Service) Run(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 
-	// Before a command adds a target, it asks for a gateway to test the connection.
-	workers.Go(func() { s.runRequestedTargetTests(ctx) })
-
 	stopByJob := map[string]context.CancelFunc{} // the running workers; each target has a job name of its own
-	for range ticks.Every(ctx, findTargetsEvery) {
+	var runningTests sync.Map                    // by id
+	for pendingTests := range s.eachNews(ctx) {
+		// Before a command adds a target, it asks for a gateway to test the connection.
+		for _, test := range pendingTests {
+			if _, isRunning := runningTests.LoadOrStore(test.ID, nil); !isRunning {
+				workers.Go(func() {
+					defer runningTests.Delete(test.ID)
+					s.runRequestedTargetTest(ctx, test)
+				})
+			}
+		}
+
 		var allBuckets client.BucketRef
 		active, err := s.Store.ListTargets(ctx, allBuckets)
 		if err != nil {
@@ -59,6 +69,23 @@ func (s *Service) Run(ctx context.Context) {
 			}
 		}
 		stopInactiveWorkers(stopByJob, active)
+	}
+}
+
+// eachNews yields the pending tests whenever om has news about targets, and at least once in findTargetsEvery.
+func (s *Service) eachNews(ctx context.Context) iter.Seq[[]client.TargetTest] {
+	return func(yield func([]client.TargetTest) bool) {
+		var news client.TargetNews
+		for ctx.Err() == nil {
+			// After an error there are no tests, and the loop asks again.
+			news, _ = s.Store.AwaitTargetNews(ctx, news.ID, ticks.AlignedInterval(findTargetsEvery))
+			if !yield(news.Pending) {
+				return
+			}
+			if omCanWait := news.ID != 0; !omCanWait {
+				ticks.Sleep(ctx, ticks.AlignedInterval(findTargetsEvery))
+			}
+		}
 	}
 }
 

@@ -120,7 +120,7 @@ type History interface {
 type Targets interface {
 	SetTarget(ctx context.Context, ref client.BucketRef, id uint64, a client.TargetAddress) (client.Target, error)
 	RelayTargetTest(ctx context.Context, t client.TargetTest) (client.TargetTest, error)
-	PendingTargetTests(ctx context.Context) ([]client.TargetTest, error)
+	AwaitTargetNews(ctx context.Context, seen uint64, longest time.Duration) (client.TargetNews, error)
 	RemoveTarget(ctx context.Context, ref client.BucketRef, id uint64) error
 	ResyncTarget(ctx context.Context, ref client.BucketRef, id uint64) error
 	ListTargets(ctx context.Context, ref client.BucketRef) ([]client.Target, error)

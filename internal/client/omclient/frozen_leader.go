@@ -25,7 +25,8 @@ func (c *Client) try(ctx context.Context, o *OM, req *ompb.Request) (*ompb.Respo
 	}
 	ctx, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
-	watch := time.AfterFunc(c.opts.SuspectAfter, func() { c.watchForNewLeader(ctx, o, abandon) })
+	intendedWait := time.Duration(req.GetRelayTargetTest().GetWaitMs()) * time.Millisecond
+	watch := time.AfterFunc(intendedWait+c.opts.SuspectAfter, func() { c.watchForNewLeader(ctx, o, abandon) })
 	defer watch.Stop()
 	resp, err := o.Submit(ctx, req)
 	if cause, abandoned := context.Cause(ctx).(*ozerr.Error); abandoned && err != nil {
