@@ -26,30 +26,6 @@ const (
 
 const partsAtOnce = 4
 
-// describeObject returns the content and the properties of an object as a target should have them.
-func describeObject(o client.Object) s3client.Version {
-	v := s3client.Version{ETag: o.ETag, Size: o.Size, Marker: o.DeleteMarker, Tags: o.Meta.Tags,
-		ImmutableHeaders: http.Header{"Content-Type": {request.DefaultContentType}}}
-	for name, value := range o.Meta.Headers {
-		v.ImmutableHeaders.Set(name, request.HeaderValue(value))
-	}
-	for name, value := range o.Meta.Metadata {
-		v.ImmutableHeaders.Set("X-Amz-Meta-"+name, request.HeaderValue(value))
-	}
-	if o.Encryption != nil { // name only the algorithm: the target encrypts its copy with a key of its own
-		v.ImmutableHeaders.Set(s3client.EncryptionHeader, o.Encryption.Algorithm)
-	}
-	if o.Retention != nil {
-		v.Retention = s3client.Retention{Mode: o.Retention.Mode, Until: o.Retention.Until}
-	}
-	if o.LegalHold {
-		v.LegalHold = "ON"
-	} else if o.LegalHoldOff {
-		v.LegalHold = "OFF"
-	}
-	return v
-}
-
 // upload writes the version to the target, with its content and all its metadata except the ACL.
 func (v *version) upload(ctx context.Context) error {
 	if v.stored.Encryption != nil && v.stored.Encryption.Kind == sse.KindCustomer {

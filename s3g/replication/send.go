@@ -73,7 +73,7 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 // selects the version by its key and tags. That rule determines the storage class.
 func (s *sender) prepareVersion(target *client.Target, change client.Unsent,
 	stored client.Object) (outgoing *version, selected bool) {
-	outgoing = &version{sender: s, Version: describeObject(stored), stored: stored, scanned: change.Scanned}
+	outgoing = &version{sender: s, Version: s3client.StoredVersion(stored), stored: stored, scanned: change.Scanned}
 	outgoing.Bucket = target.Bucket
 	outgoing.Key = change.Key
 	outgoing.ID = versionid.Dashed(change.VersionID)

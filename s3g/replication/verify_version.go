@@ -51,7 +51,7 @@ func (v *verifier) checkCopyOfObject(ctx context.Context, ref client.KeyRef, ori
 		return errNeedsResync
 	}
 
-	ours := &version{Version: describeObject(original), stored: original}
+	ours := &version{Version: s3client.StoredVersion(original), stored: original}
 	if err := v.checkContent(ctx, ours, remote); err != nil {
 		return err
 	}

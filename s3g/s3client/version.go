@@ -12,7 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
 // Version describes a version of an object, or a delete marker, in a store. ACLs are not part of it, because they
@@ -138,6 +140,30 @@ func (v Version) DescribedBy(h http.Header) Version {
 	}
 	if until, err := time.Parse(time.RFC3339, h.Get(lockUntil)); err == nil {
 		v.Retention = Retention{h.Get(lockMode), until}
+	}
+	return v
+}
+
+// StoredVersion returns the content and the properties of an object of this store, as another store should have them.
+func StoredVersion(o client.Object) Version {
+	v := Version{ETag: o.ETag, Size: o.Size, Marker: o.DeleteMarker, Tags: o.Meta.Tags,
+		ImmutableHeaders: http.Header{"Content-Type": {request.DefaultContentType}}}
+	for name, value := range o.Meta.Headers {
+		v.ImmutableHeaders.Set(name, request.HeaderValue(value))
+	}
+	for name, value := range o.Meta.Metadata {
+		v.ImmutableHeaders.Set("X-Amz-Meta-"+name, request.HeaderValue(value))
+	}
+	if o.Encryption != nil { // name only the algorithm: the other store encrypts its copy with a key of its own
+		v.ImmutableHeaders.Set(EncryptionHeader, o.Encryption.Algorithm)
+	}
+	if o.Retention != nil {
+		v.Retention = Retention{Mode: o.Retention.Mode, Until: o.Retention.Until}
+	}
+	if o.LegalHold {
+		v.LegalHold = "ON"
+	} else if o.LegalHoldOff {
+		v.LegalHold = "OFF"
 	}
 	return v
 }

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
@@ -52,7 +54,8 @@ func (c conflict) Error() string { return string(c) }
 type objectRestore struct {
 	*bucketImport
 	Selection
-	owner bucketOwner
+	owner            bucketOwner
+	hasCreatedBucket bool
 
 	conflicts, failures atomic.Int64 // objects
 	denied              atomic.Bool  // the destination has refused the key for an object
@@ -156,6 +159,7 @@ func (r *objectRestore) prepareBucket(ctx context.Context) (err error) {
 		return r.bucketError(ctx, err, "use a key that may create buckets")
 	}
 	r.existsAtDestination = true
+	r.hasCreatedBucket = true
 	r.owner = r.findOwner(ctx)
 	r.report(Difference{Kind: createdBucket, Subject: r.Into,
 		Reason: "it is private, and belongs to " + cmp.Or(r.owner.name, "the user of the key")})
@@ -189,9 +193,12 @@ func (r *objectRestore) restoreObject(ctx context.Context, key string) error {
 
 	// If a client writes the key during the upload, the next round compares that object.
 	const rounds = 3
-	for range rounds {
-		if exists, err := r.compareWithExisting(ctx, original); exists || err != nil {
-			return err
+	for round := range rounds {
+		// In a new bucket the key is almost surely free, and the condition of the upload notices if it is not.
+		if expectsFreeKey := r.hasCreatedBucket && round == 0; !expectsFreeKey {
+			if exists, err := r.compareWithExisting(ctx, original); exists || err != nil {
+				return err
+			}
 		}
 		if r.DryRun {
 			r.report(Difference{Kind: wouldRestore, Subject: printable(key), Reason: bytesText(original.Size)})
@@ -199,7 +206,7 @@ func (r *objectRestore) restoreObject(ctx context.Context, key string) error {
 			r.progress.Copied.Add(1)
 			return nil
 		}
-		err := r.upload(ctx, original, stored.Parts)
+		err := r.upload(ctx, original, &stored)
 		if err == nil {
 			r.progress.RestoredBytes.Add(original.Size)
 			r.progress.Copied.Add(1)
@@ -214,10 +221,15 @@ func (r *objectRestore) restoreObject(ctx context.Context, key string) error {
 
 // describeOriginal returns an object of the source with the properties that a restore keeps.
 func (r *objectRestore) describeOriginal(ctx context.Context, stored *client.Object) (original version, err error) {
-	err = r.patience.retry(ctx, func() error {
-		original, err = r.from.Head(ctx, version{Bucket: r.Bucket, Key: stored.Key})
-		return err
-	})
+	name := version{Bucket: r.Bucket, Key: stored.Key}
+	if isSmallAndPlain(stored) {
+		original = name.DescribedBy(headersOf(stored))
+	} else {
+		err = r.patience.retry(ctx, func() error {
+			original, err = r.from.Head(ctx, name)
+			return err
+		})
+	}
 	if err != nil {
 		return version{}, sourceError(err)
 	}
@@ -230,6 +242,24 @@ func (r *objectRestore) describeOriginal(ctx context.Context, stored *client.Obj
 	original.Retention = s3client.Retention{}
 	original.LegalHold = ""
 	return original, nil
+}
+
+// isSmallAndPlain reports whether an object is read without the source's gateway. Requests to it would cost more than
+// the object's bytes, and it has nothing to decrypt.
+func isSmallAndPlain(stored *client.Object) bool {
+	const largest = 256 << 10
+	return stored.Size <= largest && stored.Encryption == nil && stored.Parts.Len() == 0
+}
+
+// headersOf returns the headers with which a gateway would describe an object without encryption.
+func headersOf(stored *client.Object) http.Header {
+	h := s3client.StoredVersion(*stored).ImmutableHeaders
+	h.Set("Etag", stored.ETag)
+	h.Set("Content-Length", strconv.FormatInt(stored.Size, 10))
+	for _, sum := range stored.Checksums {
+		h.Set(payload.Header(sum.Algorithm), sum.Value)
+	}
+	return h
 }
 
 // errBackup is the cause of every failed read of the source.

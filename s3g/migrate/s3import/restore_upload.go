@@ -1,7 +1,9 @@
 package s3import
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -16,7 +18,7 @@ const minPartSize = 5 << 20
 
 // upload copies an original to the destination, on the condition that its key is free there. An object keeps its parts
 // if possible, and thus its ETag.
-func (r *objectRestore) upload(ctx context.Context, original version, partList client.PartList) error {
+func (r *objectRestore) upload(ctx context.Context, original version, stored *client.Object) error {
 	restored := original
 	restored.Bucket = r.Into
 	if !r.owner.ownsUploads {
@@ -24,8 +26,19 @@ func (r *objectRestore) upload(ctx context.Context, original version, partList c
 		restored.ImmutableHeaders.Set("X-Amz-Acl", "bucket-owner-full-control")
 	}
 	ifFree := http.Header{"If-None-Match": {"*"}, api.KeepNullHeader: {"true"}}
+	putWhole := func(body s3client.Body) error { return r.to.Put(ctx, restored, body, ifFree) }
 
-	parts, err := partList.All(ctx)
+	if isSmallAndPlain(stored) {
+		// After a failure the gateway reads the object, because its status tells damage from an outage.
+		if content, err := r.readAll(ctx, stored); err == nil {
+			return r.transfer(ctx, func() error {
+				body := s3client.Body{Reader: bytes.NewReader(content), Size: stored.Size, Checksum: original.Checksum}
+				return r.putWithProgress(body, putWhole)
+			})
+		}
+	}
+
+	parts, err := stored.Parts.All(ctx)
 	if err != nil {
 		return sourceError(err)
 	}
@@ -33,9 +46,7 @@ func (r *objectRestore) upload(ctx context.Context, original version, partList c
 	isSmall := func(p client.Part) bool { return p.Size < minPartSize }
 	if len(parts) == 0 || slices.ContainsFunc(parts[:len(parts)-1], isSmall) {
 		const wholeObject = 0
-		return r.stream(ctx, original, wholeObject, func(body s3client.Body) error {
-			return r.to.Put(ctx, restored, body, ifFree)
-		})
+		return r.stream(ctx, original, wholeObject, putWhole)
 	}
 
 	var upload *s3client.Upload
@@ -57,6 +68,15 @@ func (r *objectRestore) upload(ctx context.Context, original version, partList c
 		upload.Abort(context.WithoutCancel(ctx)) // free the parts even if the restore was interrupted
 	}
 	return err
+}
+
+// readAll returns the verified bytes of a small object of the source.
+func (r *objectRestore) readAll(ctx context.Context, stored *client.Object) ([]byte, error) {
+	reader := r.Metadata.ReadObject(ctx, *stored, 0, stored.Size)
+	defer func() { _ = reader.Close() }()
+	content := make([]byte, stored.Size)
+	_, err := io.ReadFull(reader, content)
+	return content, err
 }
 
 // stream passes the part of an original that has this number to put, or all bytes for the number 0.

@@ -19,6 +19,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
@@ -639,4 +640,30 @@ func TestRestoreOfObjectsCopiesNoSetting(t *testing.T) {
 		id := d.do(http.MethodHead, "/"+bucket+"/cat", "").Header.Get("X-Amz-Version-Id")
 		d.delete("/" + bucket + "/cat?versionId=" + cmp.Or(id, "null"))
 	}
+}
+
+// Nobody looks for the keys of a new bucket first, and yet an object that a client writes there meanwhile stays.
+func TestRestoreIntoANewBucketOnlyUploads(t *testing.T) {
+	t.Parallel()
+	d := newBadDay(t)
+	d.put("/photos", "")
+	d.put("/photos/quiet", "old")
+	d.put("/photos/raced", "old")
+	d.backUp()
+
+	var requests atomic.Int64
+	proxy := proxyTo(t, d.store.Endpoint(), func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/rescued/quiet" {
+			requests.Add(1)
+		} else if r.URL.Path == "/rescued/raced" && completesObject(r) {
+			if resp := d.as("alice").Do(r.Context(), http.MethodPut, r.URL.Path, []byte("new")); !resp.OK() {
+				t.Errorf("the client's PUT: %s", resp)
+			}
+		}
+		return true
+	})
+	d.restore("--into", "rescued", "-e", proxy).wantFailure(t, "IMPORT_INCOMPLETE 1 object in bucket rescued would be")
+	d.wantContent("/rescued/quiet", "old")
+	d.wantContent("/rescued/raced", "new")
+	wantEqual(t, "requests for the quiet object", requests.Load(), 1)
 }
