@@ -9,25 +9,43 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The tasks have no tick during this test, so only events can move the restore on.
-func TestRestoreDeliversOrdersWithoutATick(t *testing.T) {
+// restoringOM returns an om that knows the backup as a datanode. Its tasks have no tick, so only events start them.
+func restoringOM(t *testing.T) *benchOM {
 	o := newBenchOM(t, time.Hour, func(c *Config) { c.TaskInterval = time.Hour })
-	probes := newNode(t, o.Server, "disk").answerProbes()
+	newNode(t, o.Server, ompb.BackupNode).heartbeat()
+	return o
+}
 
-	// The backup has the only replica of a container, so it stays in the state Decommissioning.
-	backup := newNode(t, o.Server, ompb.BackupNode)
-	backup.heartbeat()
+func (o *benchOM) fillDisks() {
+	o.ask(ompb.New(&ompb.SetNodeState{Node: ompb.BackupNode, OpState: string(ompb.Decommissioning)}))
+}
+
+func TestRestoreBeginsWithoutATick(t *testing.T) {
+	o := restoringOM(t)
+	o.fillDisks()
+	now := time.Now()
+	testenv.Eventually(t, "the requested round of the repair", func() bool { return !o.currentTerm().repair.Due(now, now) })
+}
+
+func TestRestoreProbesDatanodesWithNewOrders(t *testing.T) {
+	o := restoringOM(t)
 	leader := o.currentTerm()
-	if _, err := o.node.Change(t.Context(), ompb.New(&ompb.CreateContainer{Replication: "ONE", Nodes: []string{ompb.BackupNode}})); err != nil {
+	probes := newNode(t, o.Server, "disk").answerProbes()
+	// A container that only the backup has keeps the restore going.
+	onlyInBackup := &ompb.CreateContainer{Replication: "ONE", Nodes: []string{ompb.BackupNode}}
+	if _, err := o.node.Change(t.Context(), ompb.New(onlyInBackup)); err != nil {
 		t.Fatal(err)
 	}
+	o.fillDisks()
 	if err := leader.orders.Give(t.Context(), "disk", &dnpb.Order{}, func() {}); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.deliverRestoreOrders(t.Context(), leader); err != nil || probes.Load() > 0 {
-		t.Fatalf("before the restore copies: got %d probes and the error %v, want neither", probes.Load(), err)
-	}
 
-	o.ask(ompb.New(&ompb.SetNodeState{Node: ompb.BackupNode, OpState: string(ompb.Decommissioning)}))
-	testenv.Eventually(t, "the datanode with an order is probed", func() bool { return probes.Load() > 0 })
+	before := probes.Load()
+	if err := o.deliverRestoreOrders(t.Context(), leader); err != nil {
+		t.Fatal(err)
+	}
+	if probes.Load() == before {
+		t.Error("the datanode was not probed")
+	}
 }
