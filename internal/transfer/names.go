@@ -52,30 +52,3 @@ func (n *Names[V]) search(name string) (shard *[]named[V], i int, digest uint64,
 		func(item named[V], digest uint64) int { return cmp.Compare(item.digest, digest) })
 	return shard, i, digest, found
 }
-
-// Targets keeps two sources from sharing a target. The zero value is empty. It is not safe for concurrent use.
-type Targets struct{ sources Names[uint64] }
-
-// Claim is the result of claiming a target.
-type Claim int
-
-const (
-	Granted  Claim = iota // the target was free
-	Repeated              // the same source has claimed it before
-	Taken                 // another source has it
-)
-
-// Claim reserves target for source.
-func (t *Targets) Claim(target, source string) Claim {
-	_, _, digest, _ := t.sources.search(source)
-	switch owner, isNew := t.sources.Add(target, digest); {
-	case isNew:
-		return Granted
-	case owner == digest:
-		return Repeated
-	}
-	return Taken
-}
-
-// Has reports whether a source has claimed target.
-func (t *Targets) Has(target string) bool { return t.sources.Find(target) != nil }

@@ -46,7 +46,8 @@ func TestAfterAFailureTheRunningFinishAndNoneStarts(t *testing.T) {
 		err := Run(t.Context(), new(Progress), func(g *Group) error {
 			for i := range 1000 {
 				_ = g.Go(0, 0, func(*Meter) error { // even a plan that overlooks the failure does not hide it
-					if time.Sleep(time.Second); i == 7 {
+					time.Sleep(time.Second)
+					if i == 7 {
 						return broken
 					}
 					time.Sleep(time.Second)
@@ -123,6 +124,30 @@ func TestClaims(t *testing.T) {
 	got := []Claim{targets.Claim("t", "a"), targets.Claim("t", "b"), targets.Claim("t", "a"), targets.Claim("u", "b")}
 	if want := []Claim{Granted, Taken, Repeated, Granted}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestClaimsOfFiles(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/A", nil, 0o666); err != nil {
+		t.Fatal(err)
+	}
+	_, err := os.Stat(dir + "/a")
+	if got, want := ignoresCase(dir+"/new/folder"), err == nil; got != want {
+		t.Errorf("the file system ignores case: got %v, want %v", got, want)
+	}
+	for ignores, want := range map[bool][]Claim{
+		true:  {Granted, Taken, Taken, Taken, Taken, Granted, Taken},
+		false: {Granted, Granted, Granted, Taken, Taken, Granted, Granted},
+	} {
+		targets := Targets{ignoresCase: &ignores}
+		var got []Claim
+		for _, key := range []string{"d/Read", "d/read", "D/Read", "d//Read", "d//read", "\u00fc", "u\u0308"} {
+			got = append(got, targets.ClaimFile(dir+"/"+key, key))
+		}
+		if has := targets.HasFile(dir + "/d/READ"); !slices.Equal(got, want) || has != ignores {
+			t.Errorf("case is ignored: %v; got %v, want %v; d/READ is claimed: %v", ignores, got, want, has)
+		}
 	}
 }
 

@@ -28,9 +28,8 @@ func (f *files) transfer(ctx context.Context, args []string, force bool, do func
 				return err
 			}
 
-			isInSource := func(key string) bool {
-				return source.folder && source.BucketRef() == target.BucketRef() && strings.HasPrefix(key, source.Key+"/")
-			}
+			mayNest := source.folder && source.BucketRef() == target.BucketRef()
+			isInSource := func(key string) bool { return mayNest && strings.HasPrefix(key, source.Key+"/") }
 			if isInSource(target.Key + "/") {
 				return fmt.Errorf("`%s' is in `%s'", target, source.location)
 			}

@@ -81,13 +81,16 @@ func (f *files) fetchAll(ctx context.Context, jobs *sourceJobs, source file, to 
 	fetch := func(entry file, local string) error {
 		// The keys a/b and a//b have the same local file. Even with -f, one must not overwrite the other.
 		if entry.folder {
-			if f.targets.Has(local) {
+			if f.targets.HasFile(local) {
 				return pathError(local, errNoFolder)
 			}
 			return os.MkdirAll(local, 0o777)
 		}
-		if isNew, err := f.claim(local, entry.String()); !isNew {
-			return err
+		switch claim := f.targets.ClaimFile(local, entry.String()); {
+		case claim == transfer.Repeated && force:
+			return nil
+		case claim != transfer.Granted:
+			return pathError(local, errExists)
 		}
 		return jobs.start(entry.size, func(meter *transfer.Meter) error {
 			err := cli.FetchKey(ctx, f.session, f.store, entry.KeyRef(), local, force, meter)

@@ -3,7 +3,6 @@ package fs
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"sync/atomic"
 
@@ -73,8 +72,8 @@ func (s *sourceJobs) startWithoutBytes(size int64, change func() error) error {
 
 // claim reserves a target for a source. It fails if the command has given it to another source, even with -f. isNew
 // is false if the command line names the same source twice.
-func (f *files) claim(target any, source string) (isNew bool, _ error) {
-	claim := f.targets.Claim(fmt.Sprint(target), source)
+func (f *files) claim(target location, source string) (isNew bool, _ error) {
+	claim := f.targets.Claim(target.String(), source)
 	if claim == transfer.Taken {
 		return false, pathError(target, errExists)
 	}

@@ -79,12 +79,12 @@ func (c *copier) claim(j job) (isNew bool, _ error) {
 		return false, fmt.Errorf("the key %q would be a file outside the folder", j.newName)
 	}
 	for above := path.Dir(j.newName); above != "."; above = path.Dir(above) {
-		if c.targets.Has(d.path(above)) { // otherwise the faster of the keys a and a/b would win
+		if c.targets.HasFile(d.path(above)) { // otherwise the faster of the keys a and a/b would win
 			return false, fmt.Errorf("%s would be a file and a folder; rename one of them", d.path(above))
 		}
 	}
 	file := d.path(j.newName)
-	claim := c.targets.Claim(file, j.source())
+	claim := c.targets.ClaimFile(file, j.source())
 	if claim == transfer.Taken {
 		return false, fmt.Errorf("%q and another source would both be the file %s; rename one of them", j.name, file)
 	}

@@ -230,6 +230,9 @@ func (p *mirrorPass) removeExtra(ctx context.Context) error {
 			if p.failed.cover(name) || p.failed.isExcluded(name) {
 				return nil
 			}
+			if d, isLocal := p.to.(localFolder); isLocal && p.targets.HasFile(d.path(name)) {
+				return nil // the source spells it in another case, which this disk ignores
+			}
 			return g.Go(0, 0, func(*transfer.Meter) error { return remove(name) })
 		})
 	})

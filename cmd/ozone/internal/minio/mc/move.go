@@ -19,7 +19,8 @@ func (s *session) newMoveCommand() *cobra.Command {
 	var recursive bool
 	cmd := command("mv SOURCE TARGET", "Copy a file or an object and delete the original",
 		func(ctx context.Context, args []string) error {
-			c := &copier{session: s, wanted: func(string, entry) bool { return true }, recursive: recursive, moves: true}
+			allFiles := func(string, entry) bool { return true }
+			c := &copier{session: s, wanted: allFiles, recursive: recursive, moves: true}
 			return c.copyAll(ctx, args[:1], args[1])
 		})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "move folders")

@@ -36,7 +36,8 @@ type original struct {
 func (o *originals) delete(ctx context.Context, b bucketFolder, name string, copied minio.ObjectInfo) (err error) {
 	object := &original{key: b.key + name, etag: `"` + copied.ETag + `"`}
 	// Other stores, MinIO among them, ignore the condition of a deletion. There, only a last look can notice a change.
-	if heedsConditions := slices.Contains([]string{"Ozone", "AmazonS3"}, copied.Headers.Get("Server")); !heedsConditions {
+	heedsConditions := slices.Contains([]string{"Ozone", "AmazonS3"}, copied.Headers.Get("Server"))
+	if !heedsConditions {
 		var now minio.ObjectInfo
 		now, err = b.StatObject(ctx, b.bucket, object.key, minio.StatObjectOptions{})
 		if err == nil && now.ETag != copied.ETag {
@@ -64,7 +65,8 @@ func (o *originals) delete(ctx context.Context, b bucketFolder, name string, cop
 
 // survivesXML reports whether a document is sure to carry a key unchanged.
 func survivesXML(key string) bool {
-	return !strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar })
+	isDoubtful := func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar }
+	return !strings.ContainsFunc(key, isDoubtful)
 }
 
 // deleteWithOthers reports whether a shared request has deleted the object.
@@ -99,7 +101,8 @@ func (t target) deleteIfUnchanged(ctx context.Context, objects []*original) []s3
 	body := s3xml.Marshal(&doc)
 	digest := md5.Sum(body)
 	header := http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(digest[:])}}
-	signed, err := t.PresignHeader(ctx, http.MethodPost, t.bucket, "", 15*time.Minute, url.Values{"delete": {""}}, header)
+	query := url.Values{"delete": {""}}
+	signed, err := t.PresignHeader(ctx, http.MethodPost, t.bucket, "", 15*time.Minute, query, header)
 	if err != nil {
 		return nil
 	}

@@ -96,7 +96,7 @@ func (t target) putStream(ctx context.Context, key string, content io.Reader, st
 	return made, errors.New("the stream is longer than the largest object, which has 5 TiB")
 }
 
-// readPart reads until the buffer is full. Unlike io.ReadFull, it tells the end of r from its error io.ErrUnexpectedEOF.
+// readPart fills the buffer. Unlike io.ReadFull, it tells the end of r from its error io.ErrUnexpectedEOF.
 func readPart(buffer []byte, r io.Reader) (filled int, err error) {
 	for filled < len(buffer) && err == nil {
 		var n int

@@ -1,0 +1,93 @@
+package transfer
+
+import (
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// Targets keeps two sources from sharing a target. The zero value is empty. It is not safe for concurrent use.
+type Targets struct {
+	owners      Names[owner]
+	ignoresCase *bool // the local file system does; nil until that matters
+}
+
+// owner has the digests of a source, and of the target as that source has spelled it.
+type owner struct{ source, spelling uint64 }
+
+// Claim is the result of claiming a target.
+type Claim int
+
+const (
+	Granted  Claim = iota // the target was free
+	Repeated              // the same source has claimed it before
+	Taken                 // another source has it
+)
+
+// Claim reserves the path of an object for source.
+func (t *Targets) Claim(target, source string) Claim {
+	return t.claim(target, target, source)
+}
+
+// ClaimFile reserves a local file for source. Where the file system ignores case, as usual on macOS and on USB drives,
+// README and readme are one target.
+func (t *Targets) ClaimFile(path, source string) Claim {
+	path = filepath.Clean(path)
+	return t.claim(t.fileKey(path), path, source)
+}
+
+// HasFile reports whether a source has claimed a local file.
+func (t *Targets) HasFile(path string) bool {
+	return t.owners.Find(t.fileKey(filepath.Clean(path))) != nil
+}
+
+func (t *Targets) claim(key, spelling, source string) Claim {
+	claimant := owner{t.digest(source), t.digest(spelling)}
+	switch owner, isNew := t.owners.Add(key, claimant); {
+	case isNew:
+		return Granted
+	case owner == claimant:
+		return Repeated
+	}
+	return Taken
+}
+
+func (t *Targets) digest(text string) uint64 {
+	_, _, digest, _ := t.owners.search(text)
+	return digest
+}
+
+// fileKey returns the name under which a file is claimed: its path in lower case, unless that belongs to another file.
+func (t *Targets) fileKey(path string) string {
+	folded := strings.ToLower(norm.NFC.String(path))
+	if owner := t.owners.Find(folded); owner == nil || owner.spelling == t.digest(path) {
+		return folded
+	}
+	if t.ignoresCase == nil {
+		t.ignoresCase = new(ignoresCase(filepath.Dir(path)))
+	}
+	if *t.ignoresCase {
+		return folded
+	}
+	return "\x00" + path // no folded path begins so
+}
+
+// ignoresCase tries whether a file in dir, or in the nearest folder above it, is found under another spelling.
+func ignoresCase(dir string) bool {
+	name := ".ozone-" + rand.Text() + "\u00e9"
+	probe := filepath.Join(dir, name)
+	if err := os.WriteFile(probe, nil, 0o600); errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+		return ignoresCase(filepath.Dir(dir))
+	} else if err != nil {
+		return false // no copy can be written there either
+	}
+	defer func() { _ = os.Remove(probe) }()
+	_, lowerErr := os.Lstat(filepath.Join(dir, strings.ToLower(name)))
+	_, decomposedErr := os.Lstat(filepath.Join(dir, norm.NFD.String(name))) // macOS ignores this even if not case
+	return lowerErr == nil || decomposedErr == nil
+}
