@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
@@ -39,6 +40,8 @@ type DB struct {
 	readDisk  func(path string) ([]byte, error) // uncached.ReadFile; tests damage the result
 	rewritten atomic.Uint64                     // see Rewritten
 	rowsRead  atomic.Uint64                     // see Txn.RowsReadByAll
+
+	rowStarts *memory.Cache[rowStartsKey, []RowStart]
 
 	verifyPostponed bool // Open has left the blocks of the tables to Verify
 	failure         failure
@@ -100,6 +103,7 @@ func newDB(dir string, checkpoint position, readOnly bool) *DB {
 		hot:        newHotRows(checkpoint.index),
 		gaps:       gaps{lastCommitIndex: checkpoint.index},
 		resultSums: make(map[string]Sum),
+		rowStarts:  memory.NewCache[rowStartsKey, []RowStart](rowStartsCache),
 
 		// Tests replace these.
 		walk:     walkLimits{seekAfter: stepsBeforeSeek, minGap: minTombstonesInGap},

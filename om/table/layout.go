@@ -108,12 +108,12 @@ func LayoutBlocks(t *Txn, layout *ompb.Layout, fromRow uint64) iter.Seq2[uint64,
 }
 
 // LayoutParts yields the parts of a large object without decoding them. The object's lists of blocks and parts are
-// spread over a series of numbered rows, the body rows, which layout identifies. hasAppends says whether the object has
-// been appended to.
-func LayoutParts(t *Txn, layout *ompb.Layout, hasAppends bool) iter.Seq[StoredPart] {
+// spread over a series of numbered rows, the body rows, which layout identifies. The iteration begins at fromRow.
+// hasAppends says whether the object has been appended to.
+func LayoutParts(t *Txn, layout *ompb.Layout, fromRow uint64, hasAppends bool) iter.Seq[StoredPart] {
 	return func(yield func(StoredPart) bool) {
 		body := bodyOf(layout)
-		for row := range body.rowCount {
+		for row := fromRow; row < body.rowCount; row++ {
 			rowHasParts := false
 			yieldPart := func(part []byte) bool {
 				rowHasParts = true
