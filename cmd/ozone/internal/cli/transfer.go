@@ -2,9 +2,7 @@ package cli
 
 import (
 	"context"
-	"crypto/md5"
 	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"io"
 	"io/fs"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/payload"
 )
 
 // PutKey stores a body under a key. The ETag of the key is the MD5 of the body.
@@ -35,11 +34,14 @@ func CheckUnencrypted(ctx context.Context, c Cluster, ref client.BucketRef, expe
 
 // PutUnencrypted is PutKey for a bucket that has passed CheckUnencrypted.
 func PutUnencrypted(ctx context.Context, c Cluster, ref client.KeyRef, body io.Reader, o client.PutOptions) error {
-	sum := md5.New()
+	const anySize = -1                                         // a file may grow while it is read
+	hashed := payload.Digest(body, anySize, payload.Options{}) // hashes a large body beside the upload
+	defer func() { _ = hashed.Close() }()
 	o.Finish = func(int64) (client.Digests, error) {
-		return client.Digests{ETag: hex.EncodeToString(sum.Sum(nil))}, nil
+		digests, err := hashed.Digests()
+		return client.Digests{ETag: digests.MD5}, err
 	}
-	_, err := c.PutObject(ctx, ref, io.TeeReader(body, sum), o)
+	_, err := c.PutObject(ctx, ref, hashed, o)
 	return err
 }
 
