@@ -24,7 +24,8 @@ type metrics struct {
 	badBlocks      prometheus.Counter       // blocks
 	copied         prometheus.Counter       // bytes
 
-	compacted prometheus.Counter // bytes
+	compacted    prometheus.Counter // bytes
+	shortCircuit prometheus.Counter // bytes
 
 	writes, commits, reads *opMetrics
 }
@@ -62,11 +63,13 @@ func newMetrics(s *Server) *metrics {
 		Help: "Block bytes fetched from other datanodes to repair containers."})
 	m.compacted = prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: "compacted_bytes_total",
 		Help: "Bytes of disks that rewriting containers gave back."})
+	m.shortCircuit = prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: "short_circuit_bytes_total",
+		Help: "Block bytes that gateways on this machine have read without the network."})
 	m.writes = m.operation("write")
 	m.commits = m.operation("commit")
 	m.reads = m.operation("read")
 	m.registry.MustRegister(m.ops, m.bytes, m.latency, m.syncs, m.commitsPerSync, m.orders, m.checks, m.badBlocks,
-		m.copied, m.compacted, collector{s})
+		m.copied, m.compacted, m.shortCircuit, collector{s})
 	return m
 }
 

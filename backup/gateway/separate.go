@@ -29,7 +29,7 @@ func OpenSeparate(cfg Config, oms []string, log zerolog.Logger) (*Separate, erro
 	if err != nil {
 		return nil, err
 	}
-	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
+	nodes := dnclient.NewPool(dnclient.Options{RPC: network, SocketPath: cfg.SocketPath})
 	transfers := client.DefaultConfig()
 	transfers.Memory = cfg.Memory
 	store := client.New(omClient, nodes, transfers)

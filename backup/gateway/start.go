@@ -18,6 +18,8 @@ import (
 type Config struct {
 	s3g.Config
 	Backup backup.Config // Start fills in the network, the memory and the admin key
+	// SocketPath is where a separate gateway tries short-circuit reads, see dnclient.SocketOf. "": nowhere.
+	SocketPath string
 }
 
 // FromConf reads the settings from c.
@@ -25,6 +27,7 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	if cfg.Config, err = s3g.FromConf(c); err != nil {
 		return cfg, err
 	}
+	cfg.SocketPath = c.String("ozone.domain.socket.path")
 	cfg.Backup, err = backup.FromConf(c)
 	return cfg, err
 }

@@ -54,7 +54,7 @@ services:
     <<: *server
     command: [datanode]
     scale: 3
-    volumes: ["datanode-data:/data", "keys:/keys:ro"]
+    volumes: ["datanode-data:/data", "keys:/keys:ro", "sockets:/sockets"]
     depends_on:
       om: {condition: service_healthy}
     healthcheck:
@@ -74,7 +74,7 @@ services:
       OZONE_ROOT_SECRET_KEY: ${MINI_OZONE_ROOT_PASSWORD:-}
     ports: ["9878:9878", "19878:19878"]
     tmpfs: [/tmp, /data]
-    volumes: ["keys:/keys:ro"]
+    volumes: ["keys:/keys:ro", "sockets:/sockets:ro"]
     depends_on:
       om: {condition: service_healthy}
       datanode: {condition: service_healthy}
@@ -86,6 +86,9 @@ volumes:
   om-data:
   datanode-data:
   keys:
+  # For short-circuit reads. It is in memory, so that connecting never waits for a disk.
+  sockets:
+    driver_opts: {type: tmpfs, device: tmpfs, o: "size=1m,mode=0700,uid=1000,gid=1000"}
   # For the files of those who run `ozone` in an om container. `docker cp` cannot reach a tmpfs.
   home:
   tmp:

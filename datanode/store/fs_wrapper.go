@@ -132,11 +132,21 @@ const slowOp = 2 * time.Second
 // ReadCached does not use a disk that may hang. The read itself does not wait for the disk. But the
 // kernel also reads ahead, and readahead waits if too many requests are queued.
 func (f monitoredFile) ReadCached(p []byte, off int64) (int, error) {
-	if f.d.oldestOp(time.Now()) > slowOp {
+	return f.d.fromCache(func() (int, error) { return f.File.ReadCached(p, off) })
+}
+
+// SendCached avoids a disk that may hang, like ReadCached.
+func (f monitoredFile) SendCached(socket int, off int64, n int) (int, error) {
+	return f.d.fromCache(func() (int, error) { return f.File.SendCached(socket, off, n) })
+}
+
+// fromCache runs an operation on the page cache, unless the disk may hang.
+func (d *disk) fromCache(op func() (int, error)) (int, error) {
+	if d.oldestOp(time.Now()) > slowOp {
 		return 0, vfs.ErrNotCached
 	}
-	defer f.d.startOp()()
-	return f.File.ReadCached(p, off)
+	defer d.startOp()()
+	return op()
 }
 
 func (f monitoredFile) WriteAt(p []byte, off int64) (int, error) {

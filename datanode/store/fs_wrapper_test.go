@@ -12,6 +12,8 @@ type cachedFile struct{ vfs.File }
 
 func (cachedFile) ReadCached(p []byte, _ int64) (int, error) { return len(p), nil }
 
+func (cachedFile) SendCached(_ int, _ int64, n int) (int, error) { return n, nil }
+
 // TestCachedReadsOfHangingDisk: while an operation hangs, the page cache is not used. So each
 // read gets a goroutine that its caller can abandon.
 func TestCachedReadsOfHangingDisk(t *testing.T) {
@@ -25,7 +27,13 @@ func TestCachedReadsOfHangingDisk(t *testing.T) {
 	if _, err := f.ReadCached(nil, 0); err != vfs.ErrNotCached {
 		t.Errorf("while an operation hangs: %v", err)
 	}
+	if _, err := f.SendCached(0, 0, 1); err != vfs.ErrNotCached {
+		t.Errorf("sending while an operation hangs: got %v, want %v", err, vfs.ErrNotCached)
+	}
 	end()
+	if _, err := f.SendCached(0, 0, 1); err != nil {
+		t.Errorf("sending after it has ended: %v", err)
+	}
 	if _, err := f.ReadCached(nil, 0); err != nil {
 		t.Errorf("after it has ended: %v", err)
 	}

@@ -99,7 +99,7 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, callerMem [
 	if err != nil {
 		return Response{}, err
 	}
-	from, to, err := alignRange(req.GetOffset(), req.GetLength(), uint64(block.length))
+	from, to, err := alignRange(req.GetOffset(), req.GetLength(), uint64(block.length), maxRead)
 	if err != nil {
 		return Response{}, err
 	}
@@ -130,7 +130,8 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, callerMem [
 		return Response{}, err
 	}
 
-	response := newResponse(req, manifest, from, to, buf)
+	response := Response{ReadResponse: newResponse(req, manifest, from, to), Payload: buf.bytes[:size],
+		Release: buf.release}
 	// A throttled read comes from a background check, which pauses between its reads while clients use the disk. Tell
 	// the check whether that is the case.
 	response.DiskHasClients = req.GetThrottled() && c.disk.hasClients()
@@ -157,8 +158,8 @@ func (c *container) lookupForRead(ctx context.Context, req *dnpb.ReadRequest, ma
 	return c.awaitLookup(ctx, local)
 }
 
-// newResponse builds the response to req. buf holds the bytes of the block in the range [from, to).
-func newResponse(req *dnpb.ReadRequest, manifest format.Manifest, from, to uint64, buf *buffer) Response {
+// newResponse builds the response to req, whose payload is the range [from, to) of the block.
+func newResponse(req *dnpb.ReadRequest, manifest format.Manifest, from, to uint64) *dnpb.ReadResponse {
 	// A block has one checksum for each format.Unit bytes. Normally we send only those that cover the range.
 	checksums := manifest.Sums
 	if wantsAll := req.GetWantChecksums(); !wantsAll {
@@ -166,13 +167,12 @@ func newResponse(req *dnpb.ReadRequest, manifest format.Manifest, from, to uint6
 		endUnit := (to + format.Unit - 1) / format.Unit
 		checksums = checksums[firstUnit:endUnit]
 	}
-	resp := &dnpb.ReadResponse{
+	return &dnpb.ReadResponse{
 		PayloadOffset: from,
 		BlockLength:   manifest.Length,
 		Unit:          format.Unit,
 		Checksums:     checksums,
 	}
-	return Response{ReadResponse: resp, Payload: buf.bytes[:to-from], Release: buf.release}
 }
 
 // pageCacheOnly is a file of which only the bytes in the page cache can be read.
@@ -244,8 +244,8 @@ func indexSourceFor(file io.ReaderAt) source {
 }
 
 // alignRange widens a read of n bytes at off to whole checksum units, because only whole units can be verified. length
-// is the size of the block. The result [from, to) never extends beyond it.
-func alignRange(off, n, length uint64) (from, to uint64, err error) {
+// is the size of the block. The result [from, to) never extends beyond it, and has at most limit bytes.
+func alignRange(off, n, length, limit uint64) (from, to uint64, err error) {
 	if off > length {
 		return 0, 0, ozerr.New(ozerr.InvalidArgument, "offset %d in a block of %d bytes", off, length)
 	}
@@ -255,8 +255,8 @@ func alignRange(off, n, length uint64) (from, to uint64, err error) {
 		return from, from, nil
 	}
 	to = min((off+n+format.Unit-1)/format.Unit*format.Unit, length)
-	if to-from > maxRead {
-		return 0, 0, ozerr.New(ozerr.InvalidArgument, "read of %d bytes, at most %d", to-from, maxRead)
+	if to-from > limit {
+		return 0, 0, ozerr.New(ozerr.InvalidArgument, "read of %d bytes, at most %d", to-from, limit)
 	}
 	return from, to, nil
 }
@@ -345,26 +345,35 @@ func (d *disk) manifest(key manifestKey, length uint64, read func() (format.Mani
 	return m, nil
 }
 
-// readPieces fills buf with a block's bytes, skipping the first from bytes of the block. A block need not be contiguous
-// in file: pieces lists the ranges of file that make it up, in order.
+// readPieces fills buf with a block's bytes, skipping the first from bytes of the block.
 func readPieces(file io.ReaderAt, pieces []format.Piece, from uint64, buf []byte) error {
+	return forEachRange(pieces, from, len(buf), func(off int64, n int) error {
+		part := buf[:n]
+		buf = buf[n:]
+		return format.ReadFull(file, part, off)
+	})
+}
+
+// forEachRange calls visit for the ranges of the log that hold size bytes of a block, skipping the first from bytes of
+// the block. A block need not be contiguous in the log: pieces lists the ranges that make it up, in order.
+func forEachRange(pieces []format.Piece, from uint64, size int, visit func(off int64, n int) error) error {
 	for _, p := range pieces {
-		if len(buf) == 0 {
+		if size == 0 {
 			return nil
 		}
-		n := uint64(p.Length)
-		if from >= n {
-			from -= n
+		length := uint64(p.Length)
+		if from >= length {
+			from -= length
 			continue
 		}
-		piece := buf[:min(uint64(len(buf)), n-from)]
-		if err := format.ReadFull(file, piece, p.Off+int64(from)); err != nil {
+		n := min(size, int(length-from))
+		if err := visit(p.Off+int64(from), n); err != nil {
 			return err
 		}
-		buf = buf[len(piece):]
+		size -= n
 		from = 0
 	}
-	if len(buf) > 0 {
+	if size > 0 {
 		return io.ErrUnexpectedEOF
 	}
 	return nil

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -45,6 +47,34 @@ func (d diskFile) ReadCached(p []byte, off int64) (n int, err error) {
 		return 0, ErrNotCached
 	}
 	return n, nil
+}
+
+// SendCached implements File. sendfile has no flag like RWF_NOWAIT, so the page cache is examined first.
+func (d diskFile) SendCached(socket int, off int64, n int) (sent int, err error) {
+	err = d.control("sendfile", func(fd int) (err error) {
+		if !isCached(fd, off, n) {
+			return ErrNotCached
+		}
+		sent, err = unix.Sendfile(socket, fd, &off, n)
+		return err
+	})
+	return max(sent, 0), err
+}
+
+// isCached reports whether a range of a file is in the page cache. The mapping is never touched, so it reads nothing.
+// cachestat would need none, but Linux before 6.5 lacks it, and older versions of Docker forbid it.
+func isCached(fd int, off int64, n int) bool {
+	pageSize := os.Getpagesize()
+	before := int(off % int64(pageSize))
+	mapped, err := unix.Mmap(fd, off-int64(before), before+n, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = unix.Munmap(mapped) }() // fails only for an invalid range
+	pages := make([]byte, (len(mapped)+pageSize-1)/pageSize)
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)),
+		uintptr(unsafe.Pointer(&pages[0])))
+	return errno == 0 && !slices.ContainsFunc(pages, func(state byte) bool { return state&1 == 0 })
 }
 
 func (d diskFile) Sync() error { return d.control("fdatasync", unix.Fdatasync) }

@@ -11,6 +11,9 @@ func open(name string, flag int) (*os.File, error) { return os.OpenFile(name, fl
 // ReadCached implements File.
 func (diskFile) ReadCached([]byte, int64) (int, error) { return 0, ErrNotCached }
 
+// SendCached implements File.
+func (diskFile) SendCached(int, int64, int) (int, error) { return 0, ErrNotCached }
+
 // Sync implements File. os.File.Sync reaches the disk on macOS too (F_FULLFSYNC).
 func (d diskFile) Sync() error { return d.File.Sync() }
 

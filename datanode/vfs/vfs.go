@@ -54,6 +54,10 @@ type File interface {
 	// ReadCached is ReadAt for bytes that are in memory. If they are not, it returns
 	// ErrNotCached and does not wait for the disk.
 	ReadCached(p []byte, off int64) (int, error)
+	// SendCached passes up to n bytes at off to a non-blocking socket without copying them, and returns how many the
+	// socket took. The error is syscall.EAGAIN if the socket is full, and ErrNotCached unless all n bytes are in
+	// memory. The receiver may see changes that are made to the file before it reads.
+	SendCached(socket int, off int64, n int) (int, error)
 	// ReadUncached is ReadAt from the disk itself, where the system allows that.
 	ReadUncached(p []byte, off int64) (int, error)
 	// Sync returns when all bytes written before the call and the file's length are on stable

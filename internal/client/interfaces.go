@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -33,6 +34,15 @@ type Blocks interface {
 type LocalBlocks interface {
 	// LocalAndIdle reports whether the datanode is known to be on this machine, and serves no call of this client.
 	LocalAndIdle() bool
+}
+
+// ShortCircuitBlocks is a Blocks that may have a cheaper way to bytes in the memory of a datanode on this machine.
+type ShortCircuitBlocks interface {
+	// OpenShortCircuit is like Read, but the payload is a stream, and may have any length. The stream ends early at
+	// bytes that are not in memory, and is closed when ctx ends. Any wait longer than patience fails with
+	// os.ErrDeadlineExceeded.
+	OpenShortCircuit(ctx context.Context, req *dnpb.ReadRequest,
+		patience time.Duration) (*dnpb.ReadResponse, io.ReadCloser, error)
 }
 
 // RemoteBlocks is a Blocks behind a network link.

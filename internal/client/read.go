@@ -117,8 +117,9 @@ func (b locatedBlock) pieceAt(objectOffset, maxLength, chunkSize uint64) piece {
 	// Datanodes round each read outwards to checksum boundaries. A chunk boundary is such a boundary, so ending there
 	// keeps neighbouring pieces from transferring the same bytes twice.
 	nextChunkStart := (from/chunkSize + 1) * chunkSize
-	to := min(from+maxLength, sectionEnd, nextChunkStart)
-	return piece{start: b.start, block: b.Block, replicas: b.replicas, from: from, to: to}
+	rangeEnd := min(from+maxLength, sectionEnd)
+	to := min(rangeEnd, nextChunkStart)
+	return piece{start: b.start, block: b.Block, replicas: b.replicas, from: from, to: to, rangeEnd: rangeEnd}
 }
 
 // advance makes sure that r.unread has bytes for the caller, by waiting for the next piece of the object if necessary.

@@ -223,6 +223,7 @@ func (r *objectReader) freeIfPaused() {
 		return
 	}
 	r.callerPaused = true // remembered for choosing the size of the next fetch
+	r.closeIdleShortCircuit()
 
 	if r.c.inTransit.Stats().Waiting == 0 {
 		return // nobody needs the memory

@@ -24,6 +24,7 @@ type fetcher struct {
 	checksums *blockChecksums
 	movedTo   map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
 
+	shortCircuit shortCircuit  // of block
 	stripes      *StripeReader // of block, if its container is encoded
 	renewedBlock locatedBlock  // the last block that has needed a new token
 }
@@ -37,11 +38,13 @@ type response struct {
 	err       error
 }
 
-// beginBlock forgets the checksums and the stripe reader of the previous block.
+// beginBlock forgets the checksums, the short circuit and the stripe reader of the previous block.
 func (f *fetcher) beginBlock(block *commonpb.Block) {
 	f.block = block
 	f.checksums = nil
 	f.stripes = nil
+	f.shortCircuit.close()
+	f.shortCircuit.failed = false
 }
 
 // fetch returns the verified bytes of a piece in a chunk, which the caller must release.
@@ -91,6 +94,9 @@ func (f *fetcher) readWithRetries(ctx context.Context, wanted piece) (response, 
 func (f *fetcher) tryReplicas(ctx context.Context, wanted piece) (response, error) {
 	if wanted.encoded() {
 		return f.readStripes(ctx, wanted)
+	}
+	if resp, ok := f.readShortCircuit(ctx, wanted); ok {
+		return resp, nil
 	}
 	replicas := f.c.readOrder(wanted.replicas.GetNodes())
 	if len(replicas) == 0 {

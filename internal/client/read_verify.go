@@ -31,7 +31,8 @@ type piece struct {
 	block    *commonpb.Block
 	replicas *ompb.Replicas
 	from, to uint64
-	err      error // why the block is unknown; then the other fields are empty
+	rangeEnd uint64 // where the reader will stop in this block; 0 if that is unknown
+	err      error  // why the block is unknown; then the other fields are empty
 }
 
 // encoded reports whether the block is stored in shards.

@@ -300,6 +300,10 @@ var keys = []Key{
 	{Name: "ozone.block.deleting.service.interval", Kind: KindDuration, Default: "1m", Unstable: true,
 		Doc: "How often the metadata server sends the blocks of deleted keys to datanodes. " +
 			"With a backlog, or while space is short, it does so every second."},
+	{Name: "ozone.domain.socket.path", Kind: KindString, Default: "",
+		Doc: "Turns on short-circuit reads, on Linux: s3g gets large objects from the page cache of a datanode on " +
+			"its machine through this Unix socket, to which each datanode adds its id. Both must run as the same " +
+			"user, and no other user may be able to write to the folder. At most 70 bytes."},
 	{Name: "ozone.lifecycle.debug.day", Kind: KindDuration, Default: "0s", Min: "0s", Unstable: true,
 		Doc: "For tests: length of a day in lifecycle rules, such as 2s. " +
 			"Then expiry is not rounded to midnight, and the rules are applied at least four times in such a day."},

@@ -233,6 +233,8 @@ type faultFile struct {
 // ReadCached treats all bytes as uncached, so that reads can fail.
 func (*faultFile) ReadCached([]byte, int64) (int, error) { return 0, vfs.ErrNotCached }
 
+func (*faultFile) SendCached(int, int64, int) (int, error) { return 0, vfs.ErrNotCached }
+
 func (f *faultFile) ReadUncached(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
 
 // ReadAt lets the hook fail the read, and then lets the function of AfterRead change the bytes.

@@ -66,6 +66,8 @@ func (f *memFile) HasName(name string) (bool, error) {
 // ReadCached treats all bytes as uncached, so that reads wait for the simulated disk.
 func (*memFile) ReadCached([]byte, int64) (int, error) { return 0, vfs.ErrNotCached }
 
+func (*memFile) SendCached(int, int64, int) (int, error) { return 0, vfs.ErrNotCached }
+
 func (f *memFile) ReadUncached(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
 
 // WriteAt stores as many bytes as there is space for.

@@ -21,6 +21,8 @@ import (
 type Options struct {
 	Timeout time.Duration // for calls with neither a deadline nor progress_ms; 0 means 10 s
 	RPC     rpc.ClientOptions
+	// SocketPath is where datanodes on this machine serve short-circuit reads, see SocketOf. "": nowhere.
+	SocketPath string
 }
 
 // idleAfter is how long an unused datanode stays in a Pool. It is much longer than
@@ -62,7 +64,8 @@ func (p *Pool) find(key nodeKey) *Node {
 	n := p.nodes[key]
 	if n == nil {
 		idle = p.removeIdle()
-		n = &Node{id: key.id, rpc: rpc.NewClient(key.address, p.opts.RPC), timeout: p.opts.Timeout}
+		n = &Node{id: key.id, rpc: rpc.NewClient(key.address, p.opts.RPC), timeout: p.opts.Timeout,
+			socketPath: p.opts.SocketPath}
 		p.nodes[key] = n
 	}
 	n.used = p.now()
@@ -102,6 +105,8 @@ type Node struct {
 	rpc     *rpc.Client
 	timeout time.Duration
 	used    time.Time // guarded by the pool's mu
+
+	socketPath string // see Options
 }
 
 var (
