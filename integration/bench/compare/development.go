@@ -53,6 +53,13 @@ func runForDevelopment(ctx context.Context, arguments []string, only string, rou
 	if err != nil {
 		return err
 	}
+	if only != "" { // whoever studies single jobs also needs their processor time
+		for i, j := range jobs {
+			if err := report(j, stores, results[i]); err != nil {
+				return err
+			}
+		}
+	}
 	fmt.Println(markdownTable(jobs, stores, results))
 	fmt.Printf("Medians of %d rounds of %g s, and a single start. %d cores, Docker %s, "+
 		"TCP congestion control %s for all stores.\n",
