@@ -58,7 +58,7 @@ func awaitDisksFilled(ctx context.Context, c *client.Client) error {
 		if err := space.failIfOutOfSpace(ctx, c, state.BytesLeft); err != nil {
 			return err
 		}
-		if !ticks.Sleep(ctx, time.Second/2) {
+		if !ticks.Sleep(ctx, pollEvery) {
 			return ctx.Err()
 		}
 	}
@@ -129,7 +129,7 @@ func awaitMissingBlocksKnown(ctx context.Context, notices io.Writer, c *client.C
 		if polls == int(10*time.Second/pollEvery) { // a short wait needs no notice
 			_, _ = fmt.Fprintln(notices, "Waiting until all datanodes have compared their blocks with the metadata.")
 		}
-		if !ticks.Sleep(ctx, time.Second/2) {
+		if !ticks.Sleep(ctx, pollEvery) {
 			return true, ctx.Err()
 		}
 	}
