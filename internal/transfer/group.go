@@ -6,7 +6,9 @@ package transfer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -25,6 +27,22 @@ const (
 // UnknownSize is the size of a stream, or of a file that has not been looked up.
 const UnknownSize = -1
 
+// AllMemory, as the buffer of a transfer, makes it run alone.
+const AllMemory = memory
+
+// These govern how many transfers run at a time, while a store or a link cannot take AtOnce of them.
+const (
+	narrowEvery = 200 * time.Millisecond // at most, because one overload shows in many requests
+	widenAfter  = 32                     // successful transfers
+	tooSlow     = 10 * time.Second       // for a small file
+)
+
+// Overload is the error of a transfer that may have failed only because others ran beside it.
+type Overload struct{ Err error }
+
+func (o Overload) Error() string { return o.Err.Error() }
+func (o Overload) Unwrap() error { return o.Err }
+
 // Group runs transfers side by side. One goroutine starts them.
 type Group struct {
 	Progress *Progress
@@ -34,14 +52,18 @@ type Group struct {
 	open    context.Context // ends when no further transfer may start
 	shut    context.CancelFunc
 
-	mu      sync.Mutex
-	failure error // the first one
+	mu        sync.Mutex
+	failure   error // the first one
+	started   int
+	width     int64 // how many may run at a time
+	successes int   // since the width has changed
+	narrowed  time.Time
 }
 
 // Run calls plan, which starts transfers, and waits for all of them. It returns nil only if plan and every transfer
 // have succeeded, and ctx has not ended. After a failure, the running transfers finish, and no others start.
 func Run(ctx context.Context, progress *Progress, plan func(*Group) error) error {
-	g := &Group{Progress: progress, room: semaphore.NewWeighted(memory)}
+	g := &Group{Progress: progress, room: semaphore.NewWeighted(memory), width: AtOnce}
 	g.open, g.shut = context.WithCancel(ctx)
 	defer g.shut()
 	err := plan(g)
@@ -52,26 +74,73 @@ func Run(ctx context.Context, progress *Progress, plan func(*Group) error) error
 // Go waits for room, and starts the transfer of a file of size bytes. buffer is how many of them it holds in memory
 // at a time, if that is more than a megabyte. A transfer that needs all the memory, or more, runs alone.
 //
+// After an Overload, move is called once more, with nothing beside it. So whatever works one file after the other
+// works here too.
+//
 // Go returns an error if it has not started the transfer, because another has failed or the context has ended.
 func (g *Group) Go(size, buffer int64, move func(*Meter) error) error {
+	isSmall := size != UnknownSize && size <= smallShare
 	share := min(max(size, smallShare), largeShare)
 	if size == UnknownSize {
 		share = largeShare
 	}
-	share = min(max(share, buffer), memory)
+	g.mu.Lock()
+	share = min(max(share, buffer, memory/g.width), memory)
+	g.started++
+	g.mu.Unlock()
 	if err := g.room.Acquire(g.open, share); err != nil {
 		return err
 	}
 	g.running.Go(func() {
-		defer g.room.Release(share)
+		defer func() { g.room.Release(share) }()
 		meter := &Meter{progress: g.Progress, size: size}
 		defer meter.finish()
-		if err := move(meter); err != nil {
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			g.failure = cmp.Or(g.failure, err)
-			g.shut()
+		began := time.Now()
+		err := move(meter)
+		isOverload := errors.As(err, new(Overload))
+		if isOverload || (isSmall && time.Since(began) > tooSlow) {
+			g.Narrow()
 		}
+		if isOverload && share < memory && g.hasSeveral() {
+			g.room.Release(share)
+			share = 0
+			if g.room.Acquire(g.open, memory) == nil {
+				share = memory
+				err = move(meter)
+			}
+		}
+		g.record(err)
 	})
 	return nil
+}
+
+// Narrow halves how many transfers run at a time, because the store has asked for fewer requests. Successes widen the
+// group again.
+func (g *Group) Narrow() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.narrowed) >= narrowEvery {
+		g.narrowed = time.Now()
+		g.width = max(g.width/2, 1)
+	}
+	g.successes = 0
+}
+
+func (g *Group) hasSeveral() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.started > 1
+}
+
+// record notes the result of a transfer.
+func (g *Group) record(err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err != nil {
+		g.failure = cmp.Or(g.failure, err)
+		g.shut()
+	} else if g.successes++; g.successes == widenAfter {
+		g.successes = 0
+		g.width = min(g.width+1, AtOnce)
+	}
 }

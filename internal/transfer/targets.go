@@ -13,8 +13,9 @@ import (
 
 // Targets keeps two sources from sharing a target. The zero value is empty. It is not safe for concurrent use.
 type Targets struct {
-	owners      Names[owner]
-	ignoresCase *bool // the local file system does; nil until that matters
+	owners               Names[owner]
+	lastDir, resolvedDir string // the files of one folder come together
+	ignoresCase          *bool  // the local file system does; nil until that matters
 }
 
 // owner has the digests of a source, and of the target as that source has spelled it.
@@ -24,9 +25,10 @@ type owner struct{ source, spelling uint64 }
 type Claim int
 
 const (
-	Granted  Claim = iota // the target was free
-	Repeated              // the same source has claimed it before
-	Taken                 // another source has it
+	Granted   Claim = iota // the target was free
+	Repeated               // the same source has claimed it before
+	Taken                  // another source has it
+	BelowFile              // a folder of its path is claimed as a file
 )
 
 // Claim reserves the path of an object for source.
@@ -34,16 +36,29 @@ func (t *Targets) Claim(target, source string) Claim {
 	return t.claim(target, target, source)
 }
 
-// ClaimFile reserves a local file for source. Where the file system ignores case, as usual on macOS and on USB drives,
-// README and readme are one target.
+// ClaimFile reserves a local file for source. Paths that lead to one file through a link to a folder are one target.
+// So are README and readme where the file system ignores case, as usual on macOS and on USB drives.
 func (t *Targets) ClaimFile(path, source string) Claim {
-	path = filepath.Clean(path)
-	return t.claim(t.fileKey(path), path, source)
+	resolved := t.resolve(path)
+	for above := filepath.Dir(resolved); above != filepath.Dir(above); above = filepath.Dir(above) {
+		if t.owners.Find(t.fileKey(above)) != nil { // otherwise the faster of a and a/b would win
+			return BelowFile
+		}
+	}
+	return t.claim(t.fileKey(resolved), resolved, source)
 }
 
 // HasFile reports whether a source has claimed a local file.
-func (t *Targets) HasFile(path string) bool {
-	return t.owners.Find(t.fileKey(filepath.Clean(path))) != nil
+func (t *Targets) HasFile(path string) bool { return t.owners.Find(t.fileKey(t.resolve(path))) != nil }
+
+// resolve returns a path without links to folders. A link in the place of the file would be replaced, and stays.
+func (t *Targets) resolve(path string) string {
+	path = filepath.Clean(path)
+	if dir := filepath.Dir(path); dir != t.lastDir {
+		t.lastDir = dir
+		t.resolvedDir = Resolve(dir)
+	}
+	return filepath.Join(t.resolvedDir, filepath.Base(path))
 }
 
 func (t *Targets) claim(key, spelling, source string) Claim {
@@ -62,9 +77,9 @@ func (t *Targets) digest(text string) uint64 {
 	return digest
 }
 
-// fileKey returns the name under which a file is claimed: its path in lower case, unless that belongs to another file.
+// fileKey returns the name under which a file is claimed: its path in one case, unless that belongs to another file.
 func (t *Targets) fileKey(path string) string {
-	folded := strings.ToLower(norm.NFC.String(path))
+	folded := strings.ToUpper(strings.ToLower(norm.NFC.String(path))) // both, for letters such as ẞ and ς
 	if owner := t.owners.Find(folded); owner == nil || owner.spelling == t.digest(path) {
 		return folded
 	}
@@ -90,4 +105,23 @@ func ignoresCase(dir string) bool {
 	_, lowerErr := os.Lstat(filepath.Join(dir, strings.ToLower(name)))
 	_, decomposedErr := os.Lstat(filepath.Join(dir, norm.NFD.String(name))) // macOS ignores this even if not case
 	return lowerErr == nil || decomposedErr == nil
+}
+
+// Resolve returns the absolute path without symbolic links, as far as it exists.
+func Resolve(p string) string {
+	if a, err := filepath.Abs(p); err == nil {
+		p = a
+	}
+	// EvalSymlinks needs an existing path, so missing parts move from the end of dir to rest.
+	dir := p
+	rest := ""
+	for {
+		resolved, err := filepath.EvalSymlinks(dir)
+		isRoot := dir == filepath.Dir(dir)
+		if err == nil || isRoot {
+			return filepath.Join(resolved, rest)
+		}
+		rest = filepath.Join(filepath.Base(dir), rest)
+		dir = filepath.Dir(dir)
+	}
 }

@@ -63,6 +63,53 @@ func TestAfterAFailureTheRunningFinishAndNoneStarts(t *testing.T) {
 	})
 }
 
+// The store fails each transfer that begins while three others run.
+func TestOverloadNarrowsTheGroupAndLosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running, refused, arrived atomic.Int64
+		err := Run(t.Context(), new(Progress), func(g *Group) error {
+			for range 1000 {
+				_ = g.Go(0, 0, func(*Meter) error {
+					isTooMany := running.Add(1) > 3
+					defer running.Add(-1)
+					time.Sleep(time.Second)
+					if isTooMany {
+						refused.Add(1)
+						return fmt.Errorf("file: %w", Overload{errors.New("slow down")})
+					}
+					arrived.Add(1)
+					return nil
+				})
+			}
+			return nil
+		})
+		if err != nil || arrived.Load() != 1000 || refused.Load() > 100 {
+			t.Errorf("%d have arrived after %d refusals (%v), want 1000 after few", arrived.Load(), refused.Load(), err)
+		}
+	})
+}
+
+func TestOverloadOfASingleTransferIsFinal(t *testing.T) {
+	for files, wantAttempts := range map[int]int64{1: 1, 5: 6} {
+		synctest.Test(t, func(t *testing.T) {
+			var attempts atomic.Int64
+			err := Run(t.Context(), new(Progress), func(g *Group) error {
+				for range files {
+					_ = g.Go(0, 0, func(*Meter) error {
+						attempts.Add(1)
+						time.Sleep(time.Second)
+						return Overload{os.ErrDeadlineExceeded}
+					})
+				}
+				return nil
+			})
+			if !errors.Is(err, os.ErrDeadlineExceeded) || attempts.Load() != wantAttempts {
+				t.Errorf("%d files: got %v after %d attempts, want the error after %d", files, err, attempts.Load(), wantAttempts)
+			}
+		})
+	}
+}
+
 func TestAnInterruptedRunFails(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	if err := Run(ctx, new(Progress), func(*Group) error { cancel(); return nil }); !errors.Is(err, context.Canceled) {
@@ -137,12 +184,12 @@ func TestClaimsOfFiles(t *testing.T) {
 		t.Errorf("the file system ignores case: got %v, want %v", got, want)
 	}
 	for ignores, want := range map[bool][]Claim{
-		true:  {Granted, Taken, Taken, Taken, Taken, Granted, Taken},
-		false: {Granted, Granted, Granted, Taken, Taken, Granted, Granted},
+		true:  {Granted, Taken, Taken, Taken, Taken, Granted, Taken, Granted, Taken, BelowFile},
+		false: {Granted, Granted, Granted, Taken, Taken, Granted, Granted, Granted, Granted, BelowFile},
 	} {
 		targets := Targets{ignoresCase: &ignores}
 		var got []Claim
-		for _, key := range []string{"d/Read", "d/read", "D/Read", "d//Read", "d//read", "\u00fc", "u\u0308"} {
+		for _, key := range []string{"d/Read", "d/read", "D/Read", "d//Read", "d//read", "\u00fc", "u\u0308", "ΟΔΟΣ", "οδος", "d/read/x"} {
 			got = append(got, targets.ClaimFile(dir+"/"+key, key))
 		}
 		if has := targets.HasFile(dir + "/d/READ"); !slices.Equal(got, want) || has != ignores {

@@ -163,7 +163,7 @@ func (s *session) connect(a alias, retries int) (*minio.Client, error) {
 	}
 	return minio.New(u.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(a.AccessKey, a.SecretKey, a.SessionToken), Secure: u.Scheme == "https",
-		Transport:    conditionalWrites{rewinding{patientWithCopies(transport), s.rewindsTo, a}},
+		Transport:    conditionalWrites{rewinding{narrowing{patientWithCopies(transport), &s.group}, s.rewindsTo, a}},
 		BucketLookup: lookup, MaxRetries: retries,
 	})
 }

@@ -3,7 +3,6 @@ package mc
 import (
 	"context"
 	"fmt"
-	"path"
 	"path/filepath"
 	"strings"
 
@@ -18,6 +17,7 @@ type copier struct {
 	options                             minio.PutObjectOptions // replace what a copy would inherit
 	wanted                              func(name string, e entry) bool
 	recursive, moves, hasSeveralSources bool
+	onlyClaims, onlyLinks               bool // see moveAll
 
 	targets   transfer.Targets // only the goroutine that starts the jobs uses them
 	synced    syncedFolders
@@ -29,6 +29,7 @@ type job struct {
 	from, to      folder
 	name, newName string
 	size          int64 // may be transfer.UnknownSize
+	isLink        bool  // in a move
 	isListed      bool  // all of from is being copied
 }
 
@@ -43,6 +44,8 @@ func (j job) buffer() int64 {
 	from, fromBucket := j.from.(bucketFolder)
 	to, toBucket := j.to.(bucketFolder)
 	switch {
+	case j.isLink:
+		return transfer.AllMemory // so that the links of a chain move in their order
 	case !toBucket || (fromBucket && from.sharesStoreWith(to)):
 		return 0
 	case fromBucket:
@@ -78,29 +81,31 @@ func (c *copier) claim(j job) (isNew bool, _ error) {
 	if !filepath.IsLocal(filepath.FromSlash(j.newName)) {
 		return false, fmt.Errorf("the key %q would be a file outside the folder", j.newName)
 	}
-	for above := path.Dir(j.newName); above != "."; above = path.Dir(above) {
-		if c.targets.HasFile(d.path(above)) { // otherwise the faster of the keys a and a/b would win
-			return false, fmt.Errorf("%s would be a file and a folder; rename one of them", d.path(above))
-		}
-	}
 	file := d.path(j.newName)
 	claim := c.targets.ClaimFile(file, j.source())
-	if claim == transfer.Taken {
+	switch claim {
+	case transfer.Taken:
 		return false, fmt.Errorf("%q and another source would both be the file %s; rename one of them", j.name, file)
+	case transfer.BelowFile:
+		return false, fmt.Errorf("a folder of %s would be a file too; rename one of them", file)
 	}
 	return claim == transfer.Granted, nil
 }
 
 // run does a job whose target has been claimed.
-func (c *copier) run(ctx context.Context, j job, meter *transfer.Meter) error {
+func (c *copier) run(ctx context.Context, j job, meter *transfer.Meter) (err error) {
 	if err := c.checkOverlap(ctx, j); err != nil {
 		return err
 	}
 	if c.moves {
-		return c.move(ctx, j, meter)
+		err = c.move(ctx, j, meter)
+	} else {
+		_, err = c.copy(ctx, j, meter)
 	}
-	_, err := c.copy(ctx, j, meter)
-	return err
+	if _, fromLocal := j.from.(localFolder); fromLocal && j.size == transfer.UnknownSize {
+		return err // a pipe cannot be read again
+	}
+	return markOverload(err)
 }
 
 // copy copies one file, and prints both paths. The copy inherits the metadata, tags and encryption of the source,

@@ -74,7 +74,7 @@ func (c *copier) copyAll(ctx context.Context, sources []string, targetPath strin
 	return c.sideBySide(ctx, new(transfer.Progress), count, func(g *transfer.Group) error {
 		for _, source := range sources {
 			start := func(j job) error {
-				if isNew, err := c.claim(j); err != nil || !isNew {
+				if isNew, err := c.claim(j); err != nil || !isNew || c.onlyClaims {
 					return err
 				}
 				return g.Go(j.size, j.buffer(), func(meter *transfer.Meter) error {
@@ -136,7 +136,7 @@ func (c *copier) eachJob(ctx context.Context, source, targetPath string, start f
 			return err
 		case !isFile:
 			return c.eachInFolder(ctx, source, targetPath, start)
-		case !c.wanted(source, file):
+		case c.onlyLinks || !c.wanted(source, file):
 			return nil
 		}
 	}
@@ -242,6 +242,13 @@ func (c *copier) eachInFolder(ctx context.Context, sourcePath, targetPath string
 		if isLeftOut || !c.wanted(name, e) {
 			return nil
 		}
-		return start(job{from: source, name: name, to: target, newName: name, size: e.size, isListed: true})
+		j := job{from: source, name: name, to: target, newName: name, size: e.size, isListed: true}
+		if c.onlyLinks {
+			info, err := os.Lstat(j.source())
+			if j.isLink = err == nil && info.Mode()&fs.ModeSymlink != 0; !j.isLink {
+				return err
+			}
+		}
+		return start(j)
 	})
 }

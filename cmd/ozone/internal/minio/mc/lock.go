@@ -71,7 +71,7 @@ func (s *session) changeEachObject(ctx context.Context, t target, inOrder bool,
 			if inOrder {
 				return f(ctx, object)
 			}
-			return g.Go(0, 0, func(*transfer.Meter) error { return inPath(object.key, f(ctx, object)) })
+			return g.Go(0, 0, func(*transfer.Meter) error { return inPath(object.key, markOverload(f(ctx, object))) })
 		})
 	})
 	prefixMatchesNothing := t.key != "" && !found

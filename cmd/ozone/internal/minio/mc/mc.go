@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/spf13/cobra"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 	"github.com/mini-ozone/mini-ozone/internal/version"
 )
 
@@ -35,7 +37,9 @@ type session struct {
 	version   string // --version-id
 	rewindsTo string // --rewind, as a folder such as .snapshot/TIME/
 
-	status *cli.StatusLine // set while transfers run side by side, which print through it
+	// These are set while transfers run side by side, which print through status.
+	status *cli.StatusLine
+	group  atomic.Pointer[transfer.Group]
 
 	mu      sync.Mutex
 	clients map[alias]*minio.Client // so that all paths of a command share their connections

@@ -96,6 +96,7 @@ type mirrorPass struct {
 	check    func(name string) error // see ambiguity
 
 	inTarget     *inventory
+	leftOut      transfer.Targets // the local files that the unwanted ones would be
 	progress     transfer.Progress
 	failed       failedPaths
 	sourceFiles  int
@@ -170,6 +171,9 @@ func (p *mirrorPass) compare(j job, source entry) (needsCopy bool, _ error) {
 	targetName := normalizedName(p.to, j.name)
 	counterpart, exists := p.inTarget.match(targetName) // even for an unwanted file, so that --remove keeps it
 	if !p.wanted(j.name, source) || p.isCopy(j.name) {
+		if d, isLocal := p.to.(localFolder); isLocal && p.flags.remove {
+			p.leftOut.ClaimFile(d.path(j.name), j.name)
+		}
 		return false, nil
 	}
 	if err := p.check(j.name); err != nil {
@@ -196,7 +200,7 @@ func (p *mirrorPass) compare(j job, source entry) (needsCopy bool, _ error) {
 
 // goOnAfter records the error of one file, if any. It returns the error only if all remaining files would fail too.
 func (p *mirrorPass) goOnAfter(ctx context.Context, name string, err error) error {
-	if err == nil || ctx.Err() != nil || isUnavailable(err) {
+	if err == nil || ctx.Err() != nil || isUnavailable(err) || errors.As(err, new(transfer.Overload)) {
 		return err
 	}
 	p.failed.add(name, err)
@@ -230,10 +234,11 @@ func (p *mirrorPass) removeExtra(ctx context.Context) error {
 			if p.failed.cover(name) || p.failed.isExcluded(name) {
 				return nil
 			}
-			if d, isLocal := p.to.(localFolder); isLocal && p.targets.HasFile(d.path(name)) {
-				return nil // the source spells it in another case, which this disk ignores
+			d, isLocal := p.to.(localFolder)
+			if isLocal && (p.targets.HasFile(d.path(name)) || p.leftOut.HasFile(d.path(name))) {
+				return nil // the source has it under another spelling, which this disk does not tell apart
 			}
-			return g.Go(0, 0, func(*transfer.Meter) error { return remove(name) })
+			return g.Go(0, 0, func(*transfer.Meter) error { return markOverload(remove(name)) })
 		})
 	})
 }

@@ -1,6 +1,7 @@
 package mc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,12 +20,39 @@ func (s *session) newMoveCommand() *cobra.Command {
 	var recursive bool
 	cmd := command("mv SOURCE TARGET", "Copy a file or an object and delete the original",
 		func(ctx context.Context, args []string) error {
-			allFiles := func(string, entry) bool { return true }
-			c := &copier{session: s, wanted: allFiles, recursive: recursive, moves: true}
-			return c.copyAll(ctx, args[:1], args[1])
+			return s.moveAll(ctx, args[0], args[1], recursive)
 		})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "move folders")
 	return cmd
+}
+
+// moveAll moves a file or, if recursive is set, a folder. A folder may take up to three passes.
+func (s *session) moveAll(ctx context.Context, source, target string, recursive bool) error {
+	pass := func(c *copier) error {
+		c.session = s
+		c.wanted = func(string, entry) bool { return true }
+		c.recursive = recursive
+		c.moves = true
+		return c.copyAll(ctx, []string{source}, target)
+	}
+	fromLocal, sourceErr := s.isLocal(source)
+	toLocal, targetErr := s.isLocal(target)
+	if err := cmp.Or(sourceErr, targetErr); err != nil {
+		return err
+	}
+	// Two names may have one file. If one of them moved first, the repeated command would replace it with the other.
+	if recursive && toLocal {
+		if _, err := splitListError(pass(&copier{onlyClaims: true})); err != nil {
+			return err
+		}
+	}
+	// A link can be read only as long as its file is there.
+	if recursive && fromLocal {
+		if _, err := splitListError(pass(&copier{onlyLinks: true})); err != nil {
+			return err
+		}
+	}
+	return pass(new(copier))
 }
 
 // move copies one file, and deletes the original once the copy is on stable storage. An original that has changed

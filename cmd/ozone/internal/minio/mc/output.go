@@ -47,8 +47,12 @@ func (s *session) sideBySide(ctx context.Context, progress *transfer.Progress, c
 	defer func() {
 		s.status.Close()
 		s.status = nil
+		s.group.Store(nil)
 	}()
-	return transfer.Run(ctx, progress, plan)
+	return transfer.Run(ctx, progress, func(g *transfer.Group) error {
+		s.group.Store(g)
+		return plan(g)
+	})
 }
 
 // printf prints a message about progress, which --quiet omits.

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 )
 
 // checkOverlap refuses a job that would destroy a file of its own source. Overlapping paths are harmless if two buckets
@@ -22,7 +24,7 @@ func (c *copier) checkOverlap(ctx context.Context, j job) error {
 	if _, toLocal := j.to.(localFolder); fromLocal != toLocal {
 		return nil
 	}
-	isOntoItself := same(j.from, j.name, j.to, j.newName)
+	isOntoItself := !j.isListed && same(j.from, j.name, j.to, j.newName)
 	isIntoSource := j.isListed && encloses(j.from, j.to, j.newName)
 	problem := ""
 	switch {
@@ -44,7 +46,7 @@ func (c *copier) checkOverlap(ctx context.Context, j job) error {
 func amongCopies(source, target folder) func(name string) bool {
 	from, isRemote := source.(bucketFolder)
 	to, _ := target.(bucketFolder)
-	isNested := isSubfolder(target, source) && (!isRemote || from.EndpointURL().Host == to.EndpointURL().Host)
+	isNested := isSubfolder(target, source) && (!isRemote || address(from.EndpointURL()) == address(to.EndpointURL()))
 	return func(name string) bool { return isNested && encloses(target, source, name) }
 }
 
@@ -62,7 +64,7 @@ func encloses(outer, dir folder, name string) bool {
 		if !ok {
 			return false
 		}
-		inner, err := filepath.Rel(absolute(outer.dir), absolute(dir.path(name)))
+		inner, err := filepath.Rel(transfer.Resolve(outer.dir), transfer.Resolve(dir.path(name)))
 		return err == nil && filepath.IsLocal(inner)
 	case bucketFolder:
 		dir, ok := dir.(bucketFolder)
@@ -70,25 +72,6 @@ func encloses(outer, dir folder, name string) bool {
 		return sameBucket && strings.HasPrefix(dir.key+name, outer.key)
 	}
 	return false
-}
-
-// absolute returns the path without symbolic links, as far as it exists.
-func absolute(p string) string {
-	if a, err := filepath.Abs(p); err == nil {
-		p = a
-	}
-	// EvalSymlinks needs an existing path, so missing parts move from the end of dir to rest.
-	dir := p
-	rest := ""
-	for {
-		resolved, err := filepath.EvalSymlinks(dir)
-		isRoot := dir == filepath.Dir(dir)
-		if err == nil || isRoot {
-			return filepath.Join(resolved, rest)
-		}
-		rest = filepath.Join(filepath.Base(dir), rest)
-		dir = filepath.Dir(dir)
-	}
 }
 
 // same reports whether from/name and to/newName are the same file or object. Objects are compared only by bucket and

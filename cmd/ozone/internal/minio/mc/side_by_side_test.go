@@ -460,3 +460,58 @@ func TestStreamsOfEveryLength(t *testing.T) {
 		t.Errorf("unfinished uploads are left:\n%s", uploads)
 	}
 }
+
+// The store takes only a few requests at a time, as with a limit in MinIO or in a proxy.
+func TestStoreThatLimitsItsClients(t *testing.T) {
+	testenv.Long(t)
+	c := withFiles(t)
+	var running atomic.Int32
+	c.intercept("small", func(w http.ResponseWriter, r *http.Request, store http.Handler) {
+		defer running.Add(-1)
+		if running.Add(1) > 2 {
+			refuse(w, http.StatusTooManyRequests, "TooManyRequests")
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+		store.ServeHTTP(w, r)
+	})
+	for i := range 50 {
+		c.create(fmt.Sprint("dir/", i), "content")
+	}
+	c.must("mirror dir small/bucket")
+	if got := strings.Count(c.must("find my/bucket"), "\n"); got != 51 {
+		t.Errorf("got %d objects, want 51", got)
+	}
+}
+
+func TestMoveTakesLinksBeforeTheirFiles(t *testing.T) {
+	c := withFiles(t)
+	if err := errors.Join(os.Symlink("file", "dir/b"), os.Symlink("b", "dir/a"), os.Symlink("file", "dir/z")); err != nil {
+		t.Fatal(err)
+	}
+	c.must("mv -r dir/ my/bucket")
+	for _, name := range []string{"a", "b", "file", "z"} {
+		c.has("bucket/"+name, "content")
+	}
+	if left, err := os.ReadDir("dir"); err != nil || len(left) > 0 {
+		t.Errorf("the folder has %v (%v), want nothing", left, err)
+	}
+}
+
+// Scripts repeat a command that has failed.
+func TestRepeatedMoveNeverJoinsTwoObjects(t *testing.T) {
+	c := withFiles(t)
+	if err := errors.Join(os.Mkdir("dir/lib", 0o777), os.Symlink("lib", "dir/lib64")); err != nil {
+		t.Fatal(err)
+	}
+	for i, keys := range [][2]string{{"a//b", "a/b"}, {"lib/x", "lib64/x"}} {
+		folder := fmt.Sprintf("bucket/%d/", i)
+		c.create(folder+keys[0], "first")
+		c.create(folder+keys[1], "second")
+		for range 2 {
+			c.fails("mv -r my/"+folder+" dir", "would both be the file")
+		}
+		c.has(folder+keys[0], "first")
+		c.has(folder+keys[1], "second")
+	}
+}

@@ -19,7 +19,7 @@ type syncedFolders struct {
 
 // syncFile puts a file on stable storage, with the names that lead to it.
 func (s *syncedFolders) syncFile(file string) error {
-	dir := absolute(filepath.Dir(file))
+	dir := transfer.Resolve(filepath.Dir(file))
 	if err := errors.Join(atomicfile.Sync(file), syncFolder(dir)); err != nil {
 		return err
 	}
