@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -252,5 +253,15 @@ func TestNewNamesHaveTheLimitOfTheirKind(t *testing.T) {
 		do(200, "Create"+kind, kind+"Name", "old")
 		do(400, "Update"+kind, kind+"Name", "old", "New"+kind+"Name", strings.Repeat("x", limit+1))
 		do(200, "Update"+kind, kind+"Name", "old", "New"+kind+"Name", strings.Repeat("x", limit))
+	}
+}
+
+func TestPathHasAtMost512Characters(t *testing.T) {
+	for length, isValid := range map[int]bool{512: true, 513: false} {
+		c := call{Request: new(Request)}
+		c.Form = url.Values{"Path": {"/" + strings.Repeat("p", length-2) + "/"}}
+		if _, err := c.path("Path"); (err == nil) != isValid {
+			t.Errorf("%d characters: got the error %v, want one: %v", length, err, !isValid)
+		}
 	}
 }
