@@ -27,9 +27,6 @@ const (
 // UnknownSize is the size of a stream, or of a file that has not been looked up.
 const UnknownSize = -1
 
-// AllMemory, as the buffer of a transfer, makes it run alone.
-const AllMemory = memory
-
 // These govern how many transfers run at a time, while a store or a link cannot take AtOnce of them.
 const (
 	narrowEvery = 200 * time.Millisecond // at most, because one overload shows in many requests
@@ -79,6 +76,11 @@ func Run(ctx context.Context, progress *Progress, plan func(*Group) error) error
 //
 // Go returns an error if it has not started the transfer, because another has failed or the context has ended.
 func (g *Group) Go(size, buffer int64, move func(*Meter) error) error {
+	return g.Try(size, buffer, move, func(err error) error { return err })
+}
+
+// Try is Go for a transfer whose failure need not stop the others. They go on if onFailure returns nil.
+func (g *Group) Try(size, buffer int64, move func(*Meter) error, onFailure func(error) error) error {
 	isSmall := size != UnknownSize && size <= smallShare
 	share := min(max(size, smallShare), largeShare)
 	if size == UnknownSize {
@@ -108,6 +110,9 @@ func (g *Group) Go(size, buffer int64, move func(*Meter) error) error {
 				share = memory
 				err = move(meter)
 			}
+		}
+		if err != nil {
+			err = onFailure(err)
 		}
 		g.record(err)
 	})

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -109,11 +110,12 @@ func ignoresCase(dir string) bool {
 
 // Resolve returns the absolute path without symbolic links, as far as it exists.
 func Resolve(p string) string {
-	if a, err := filepath.Abs(p); err == nil {
-		p = a
+	// filepath.Abs would trust $PWD, which may lead through a link, so that ../ would mean another folder.
+	if here, err := syscall.Getwd(); err == nil && !filepath.IsAbs(p) {
+		p = filepath.Join(here, p)
 	}
 	// EvalSymlinks needs an existing path, so missing parts move from the end of dir to rest.
-	dir := p
+	dir := filepath.Clean(p)
 	rest := ""
 	for {
 		resolved, err := filepath.EvalSymlinks(dir)

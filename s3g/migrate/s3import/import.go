@@ -28,8 +28,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/transfer"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
@@ -72,12 +72,12 @@ type Options struct {
 // Its fields may be read while the import runs.
 type Progress struct {
 	transfer.Progress
-	RestoredBytes         atomic.Int64 // of RestoreObjects: CopiedBytes without the uploads that have failed
-	Updated               atomic.Int64 // have got other tags or locks
-	Unchecked             atomic.Int64 // copied versions for which the source has no digest
-	InSecondPass          atomic.Bool  // the copying is over, and its result is being checked
-	MayHide               atomic.Bool  // the source is a MinIO, whose listings can omit objects
-	MayHaveACLs           atomic.Bool  // ACLs have an effect at the source
+	RestoredBytes atomic.Int64 // of RestoreObjects: CopiedBytes without the uploads that have failed
+	Updated       atomic.Int64 // have got other tags or locks
+	Unchecked     atomic.Int64 // copied versions for which the source has no digest
+	InSecondPass  atomic.Bool  // the copying is over, and its result is being checked
+	MayHide       atomic.Bool  // the source is a MinIO, whose listings can omit objects
+	MayHaveACLs   atomic.Bool  // ACLs have an effect at the source
 }
 
 // importer is a running import.

@@ -54,8 +54,8 @@ func (s *sourceJobs) start(size int64, move func(*transfer.Meter) error) error {
 	if s.failed.Load() {
 		return errReported
 	}
-	return s.group.Go(size, min(2*size, maxBuffer), func(meter *transfer.Meter) error {
-		if err := move(meter); err != nil && !s.failed.Swap(true) {
+	return s.group.Try(size, min(2*size, maxBuffer), move, func(err error) error {
+		if !s.failed.Swap(true) {
 			s.files.reportFailure(err)
 		}
 		return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/minio/minio-go/v7"
 
@@ -19,9 +20,10 @@ type copier struct {
 	recursive, moves, hasSeveralSources bool
 	onlyClaims, onlyLinks               bool // see moveAll
 
-	targets   transfer.Targets // only the goroutine that starts the jobs uses them
-	synced    syncedFolders
-	originals originals
+	targets     transfer.Targets // only the goroutine that starts the jobs uses them
+	synced      syncedFolders
+	originals   originals
+	copiedLinks sync.Map // the paths of those that onlyLinks has copied
 }
 
 // job is the copy of from/name to to/newName.
@@ -29,7 +31,6 @@ type job struct {
 	from, to      folder
 	name, newName string
 	size          int64 // may be transfer.UnknownSize
-	isLink        bool  // in a move
 	isListed      bool  // all of from is being copied
 }
 
@@ -44,8 +45,6 @@ func (j job) buffer() int64 {
 	from, fromBucket := j.from.(bucketFolder)
 	to, toBucket := j.to.(bucketFolder)
 	switch {
-	case j.isLink:
-		return transfer.AllMemory // so that the links of a chain move in their order
 	case !toBucket || (fromBucket && from.sharesStoreWith(to)):
 		return 0
 	case fromBucket:

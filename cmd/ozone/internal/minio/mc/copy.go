@@ -244,8 +244,7 @@ func (c *copier) eachInFolder(ctx context.Context, sourcePath, targetPath string
 		}
 		j := job{from: source, name: name, to: target, newName: name, size: e.size, isListed: true}
 		if c.onlyLinks {
-			info, err := os.Lstat(j.source())
-			if j.isLink = err == nil && info.Mode()&fs.ModeSymlink != 0; !j.isLink {
+			if isLink, err := isSymlink(j.source()); !isLink {
 				return err
 			}
 		}

@@ -128,14 +128,15 @@ func (s *session) mirror(ctx context.Context, from, to folder, flags *mirroring)
 			if flags.dryRun {
 				return s.printf("Would copy `%s/%s`.\n", from, name)
 			}
-			return g.Go(j.size, j.buffer(), func(meter *transfer.Meter) error {
+			copyFile := func(meter *transfer.Meter) error {
 				// Dates are compared in whole seconds. A file that has just changed could change again without
 				// getting a new date, and the next run would miss that. Without --overwrite, no run updates a copy.
 				if flags.overwrite {
 					awaitNewDate(ctx, file.modified, time.Second)
 				}
-				return p.goOnAfter(ctx, name, p.run(ctx, j, meter))
-			})
+				return p.run(ctx, j, meter)
+			}
+			return g.Try(j.size, j.buffer(), copyFile, func(err error) error { return p.goOnAfter(ctx, name, err) })
 		}))
 		for name, reason := range unlisted {
 			p.failed.add(name, reason)
@@ -200,7 +201,7 @@ func (p *mirrorPass) compare(j job, source entry) (needsCopy bool, _ error) {
 
 // goOnAfter records the error of one file, if any. It returns the error only if all remaining files would fail too.
 func (p *mirrorPass) goOnAfter(ctx context.Context, name string, err error) error {
-	if err == nil || ctx.Err() != nil || isUnavailable(err) || errors.As(err, new(transfer.Overload)) {
+	if err == nil || ctx.Err() != nil || isUnavailable(err) {
 		return err
 	}
 	p.failed.add(name, err)

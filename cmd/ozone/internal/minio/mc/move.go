@@ -46,13 +46,29 @@ func (s *session) moveAll(ctx context.Context, source, target string, recursive 
 			return err
 		}
 	}
-	// A link can be read only as long as its file is there.
+	// A link can be read only as long as its file is there, and the links between them.
 	if recursive && fromLocal {
-		if _, err := splitListError(pass(&copier{onlyLinks: true})); err != nil {
+		links := &copier{onlyLinks: true}
+		if _, err := splitListError(pass(links)); err != nil {
 			return err
+		}
+		for path := range links.copiedLinks.Range {
+			// A link holds no content, so only a file that has replaced it must stay.
+			isLink, err := isSymlink(path.(string))
+			if isLink {
+				err = os.Remove(path.(string))
+			}
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return pass(new(copier))
+}
+
+func isSymlink(path string) (bool, error) {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode()&fs.ModeSymlink != 0, err
 }
 
 // move copies one file, and deletes the original once the copy is on stable storage. An original that has changed
@@ -79,6 +95,10 @@ func (c *copier) move(ctx context.Context, j job, meter *transfer.Meter) error {
 		}
 	}
 
+	if c.onlyLinks {
+		c.copiedLinks.Store(j.source(), nil)
+		return nil
+	}
 	if bucket, isRemote := j.from.(bucketFolder); isRemote {
 		return c.originals.delete(ctx, bucket, j.name, copied)
 	}
@@ -86,7 +106,7 @@ func (c *copier) move(ctx context.Context, j job, meter *transfer.Meter) error {
 	if err == nil && hasChanged(original, now) {
 		return overwrittenError(j.name)
 	}
-	if err == nil || errors.Is(err, fs.ErrNotExist) { // the file behind a link may have moved too
+	if err == nil {
 		err = source.remove(ctx, j.name)
 	}
 	if errors.Is(err, fs.ErrNotExist) { // somebody else has deleted the original

@@ -486,7 +486,7 @@ func TestStoreThatLimitsItsClients(t *testing.T) {
 
 func TestMoveTakesLinksBeforeTheirFiles(t *testing.T) {
 	c := withFiles(t)
-	if err := errors.Join(os.Symlink("file", "dir/b"), os.Symlink("b", "dir/a"), os.Symlink("file", "dir/z")); err != nil {
+	if err := errors.Join(os.Symlink("file", "dir/b"), os.Symlink("b", "dir/a"), os.Symlink("b", "dir/z")); err != nil {
 		t.Fatal(err)
 	}
 	c.must("mv -r dir/ my/bucket")
@@ -513,5 +513,37 @@ func TestRepeatedMoveNeverJoinsTwoObjects(t *testing.T) {
 		}
 		c.has(folder+keys[0], "first")
 		c.has(folder+keys[1], "second")
+	}
+}
+
+func TestMoveFromAFolderThatWasEnteredThroughALink(t *testing.T) {
+	c := withFiles(t)
+	if err := errors.Join(os.Mkdir("dir/project", 0o777), os.Symlink("dir/project", "project")); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(os.Getenv("PWD") + "/project")
+	c.create("bucket/key", "content")
+	c.must("mv -r my/bucket ../out/")
+	c.has("../out/key", "content")
+	c.has("bucket/key", "")
+}
+
+func TestMirrorGoesOnAfterAKeyThatIsAlwaysTurnedAway(t *testing.T) {
+	testenv.Long(t)
+	c := withFiles(t)
+	c.intercept("one", func(w http.ResponseWriter, r *http.Request, store http.Handler) {
+		if r.URL.Path == "/bucket/0" {
+			refuse(w, http.StatusTooManyRequests, "TooManyRequests")
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+		store.ServeHTTP(w, r)
+	})
+	for i := range 150 {
+		c.create(fmt.Sprint("dir/", i), "content")
+	}
+	c.fails("mirror dir one/bucket", "skipped: 0;")
+	if got := strings.Count(c.must("find my/bucket"), "\n"); got != 150 {
+		t.Errorf("got %d objects, want all 150 others", got)
 	}
 }
