@@ -150,9 +150,9 @@ var keys = []Key{
 		Doc: "Maximum number of events that wait for one target. " +
 			"If there are more, the metadata server drops the oldest ones and logs an error."},
 	{Name: "mini.om.notification.targets", Kind: KindList, Default: "", Secret: true,
-		Doc: "Targets of bucket notifications: id=webhook:URL, id=file:/PATH, or id= and the URL of a NATS, " +
-			"Kafka, AMQP or MQTT server (docs/guides/notifications.md). Their ARN is arn:ozone:s3:::id. " +
-			"Must be the same on every metadata server."},
+		Doc: "Targets of bucket notifications: id=webhook:URL, id=file:/PATH, id=sqs:QUEUE_URL, or id= and the " +
+			"URL of a NATS, Kafka, AMQP or MQTT server (docs/guides/notifications.md). Their ARN is " +
+			"arn:ozone:s3:::id, or that of the SQS queue. Must be the same on every metadata server."},
 	{Name: "mini.om.recovery.adopt", Kind: KindBool, Default: "false",
 		Doc: "Datanodes follow this metadata server after a recovery or restore without \"ozone admin om adopt\". A " +
 			"store in one process sets this. In a cluster it lets any restored copy of the metadata take over when " +

@@ -12,7 +12,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
@@ -85,18 +84,6 @@ func (d *Dispatcher) Notes() (notes []*ompb.Note) {
 		}
 	}
 	return notes
-}
-
-// CheckTargets returns an error if req configures notifications for an unknown target.
-func (d *Dispatcher) CheckTargets(req *ompb.Request) error {
-	for _, r := range rulesIn(req) {
-		if d.senders[notification.Target(r.Arn)] == nil {
-			return ozerr.New(ozerr.InvalidArgument,
-				"Unable to validate the following destination configurations: %s. Start the store with this target: "+
-					"mini.om.notification.targets, or MINIO_NOTIFY_* for \"ozone server\"", r.Arn)
-		}
-	}
-	return nil
 }
 
 // SendTests sends a test event to each target in a new notification configuration, as AWS

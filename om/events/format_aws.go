@@ -107,12 +107,12 @@ func NewRecord(e *ompb.EventInfo, region string) Record {
 	return r
 }
 
-// message is what webhooks and message brokers get. It carries the names of the event and the object, as in MinIO, and
-// only one record, because many programs read only the first.
+// message is what webhooks, queues and message brokers get. It may carry the names of the event and the object, as in
+// MinIO. It has only one record, because many programs read only the first.
 type message struct {
 	Records   []Record `json:"Records"`
-	EventName string   `json:"EventName"`
-	Key       string   `json:"Key"`
+	EventName string   `json:"EventName,omitempty"`
+	Key       string   `json:"Key,omitempty"`
 }
 
 // object returns the name of the object that the event is about: bucket/key.

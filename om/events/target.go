@@ -5,12 +5,14 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 )
 
-// publisher is a webhook, a file or a message broker. It connects when necessary, also after Close.
+// publisher is a webhook, a file, a queue or a message broker. It connects when necessary, also after Close.
 type publisher interface {
 	// publish returns nil when all messages were accepted. After an error, some may have been.
 	publish(ctx context.Context, messages []payload) error
@@ -34,15 +36,18 @@ type payload struct {
 // Target sends a message for each record to a publisher. It is not safe for concurrent use.
 type Target struct {
 	publisher
-	kind  string // "webhook", "file" or the scheme of a broker's URL
+	kind  string // "webhook", "file", "sqs" or the scheme of a broker's URL
 	minio bool   // events use MinIO's format, for programs that were written for it
 }
 
 // AtOnce returns how many records to give to Send. A webhook accepts each on its own, so those before a failure
-// need not be sent again.
+// need not be sent again. SQS gets one request's worth, because the timeout is for all of them.
 func (t *Target) AtOnce() int {
-	if t.kind == "webhook" {
+	switch t.kind {
+	case "webhook":
 		return 1
+	case "sqs":
+		return sqsBatchEntries
 	}
 	return batchSize
 }
@@ -61,7 +66,7 @@ func (t *Target) Send(ctx context.Context, records []Record) error {
 }
 
 // encode returns a record as JSON in the format of the target. A file gets the bare record. Webhooks and brokers get it
-// in an envelope with the names of the event and the object.
+// in an envelope with the names of the event and the object. SQS gets AWS's envelope, which lacks those.
 func (t *Target) encode(r Record) ([]byte, error) {
 	if t.minio {
 		r = r.ofMinIO()
@@ -69,6 +74,9 @@ func (t *Target) encode(r Record) ([]byte, error) {
 	}
 	if t.kind == "file" {
 		return json.Marshal(r)
+	}
+	if t.kind == "sqs" && !t.minio {
+		return json.Marshal(message{Records: []Record{r}})
 	}
 	return json.Marshal(message{[]Record{r}, "s3:" + r.event.Event, r.object()})
 }
@@ -90,20 +98,22 @@ func (t *Target) send(ctx context.Context, messages []payload) error {
 	return nil
 }
 
-// id is what ids of targets look like: the last part of an ARN.
-var id = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+// id is what ids of targets look like: the last part of an ARN. They are as long as the names of SQS's queues.
+var id = regexp.MustCompile(`^[A-Za-z0-9_-]{1,80}$`)
 
-// Open makes the targets of a configuration: "id=webhook:http://host/path", "id=file:/path" or
-// "id=" and the URL of a message broker, such as "id=nats://host:4222/subject". With "minio:" after
-// "id=", the target gets events in the format of MinIO. TLS connections trust the given authorities;
-// nil means the system's.
+// Open makes the targets of a configuration: "id=webhook:http://host/path", "id=file:/path",
+// "id=sqs:http://host/account/queue", or "id=" and the URL of a message broker, such as
+// "id=nats://host:4222/subject". With "minio:" after "id=", the target gets events in the format of MinIO. TLS
+// connections trust the given authorities; nil means the system's.
+//
+// The name of an SQS queue becomes a second id, because the state machine files events under the last part of an ARN.
 func Open(specs []string, trusted *x509.CertPool) (map[string]*Target, error) {
 	targets := map[string]*Target{}
-	for _, spec := range specs {
+	for i, spec := range specs {
 		name, where, ok := strings.Cut(spec, "=")
-		if !ok || !id.MatchString(name) {
-			return nil, fmt.Errorf("notification target %q: want id=webhook:URL, id=file:PATH or id=BROKER://HOST/NAME",
-				name)
+		if !ok || !id.MatchString(name) { // then name may be an address with a password
+			return nil, fmt.Errorf("notification target number %d: want id=webhook:URL, id=file:PATH, id=sqs:URL or "+
+				"id=BROKER://HOST/NAME, with an id of up to 80 letters, digits, - and _", i+1)
 		}
 		if targets[name] != nil {
 			return nil, fmt.Errorf("notification target %q is there twice", name)
@@ -113,6 +123,20 @@ func Open(specs []string, trusted *x509.CertPool) (map[string]*Target, error) {
 			return nil, fmt.Errorf("notification target %q: %w", name, err)
 		}
 		targets[name] = t
+	}
+	for _, name := range slices.Sorted(maps.Keys(targets)) {
+		s, isSQS := targets[name].publisher.(*sqsTarget)
+		if !isSQS || s.name == name {
+			continue
+		}
+		if targets[s.name] != nil {
+			return nil, fmt.Errorf("notification target %q: another target or its queue is also named %q, so the "+
+				"queue's ARN would name both: rename one of them", name, s.name)
+		}
+		// Each id has a sender of its own, and a Target is not safe for concurrent use.
+		second := *targets[name]
+		second.publisher = new(*s)
+		targets[s.name] = &second
 	}
 	return targets, nil
 }
@@ -129,6 +153,8 @@ func open(where string, trusted *x509.CertPool) (t *Target, err error) {
 		t.publisher, err = newWebhook(rest, trusted)
 	case "file":
 		t.publisher, err = newFile(rest)
+	case "sqs":
+		t.publisher, err = newSQS(rest, trusted)
 	case "nats", "tls":
 		t.publisher, err = newNATS(where, trusted)
 	case "kafka", "kafkas":
@@ -138,7 +164,7 @@ func open(where string, trusted *x509.CertPool) (t *Target, err error) {
 	case "mqtt", "mqtts":
 		t.publisher, err = newMQTT(where, trusted)
 	default:
-		err = fmt.Errorf("%q is none of webhook, file, nats, kafka, amqp and mqtt", t.kind)
+		err = fmt.Errorf("%q is none of webhook, file, sqs, nats, kafka, amqp and mqtt", t.kind)
 	}
 	return t, err
 }

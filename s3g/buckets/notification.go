@@ -93,6 +93,9 @@ func checkAndCompleteRule(c *notification.Config, i int, filter []s3xml.FilterRu
 	if notification.Target(r.Arn) == "" {
 		return s3err.Argument("arn", r.Arn, "The ARN could not be parsed")
 	}
+	if _, isQueue := notification.AccountOfQueue(r.Arn); isQueue && strings.HasSuffix(r.Arn, ".fifo") {
+		return s3err.Argument("Queue", r.Arn, "FIFO SQS queues are not supported.")
+	}
 	for _, e := range r.Events {
 		if !notification.Known(e, r.Arn) {
 			return s3err.Argument("Event", e, "The event '"+e+"' is not supported for notifications")

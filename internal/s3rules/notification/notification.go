@@ -59,6 +59,16 @@ func Target(arn string) string {
 	return parts[len(parts)-1]
 }
 
+// AccountOfQueue returns the account in the ARN of an SQS queue, arn:aws:sqs:REGION:ACCOUNT:NAME. For any other ARN,
+// also MinIO's arn:minio:sqs:..., ok is false.
+func AccountOfQueue(arn string) (account string, ok bool) {
+	parts := strings.Split(arn, ":")
+	if len(parts) != 6 || !strings.HasPrefix(arn, "arn:aws") || parts[2] != "sqs" {
+		return "", false
+	}
+	return parts[4], true
+}
+
 func ofMinIO(arn string) bool { return strings.HasPrefix(arn, "arn:minio:") }
 
 // Wants reports whether the rule matches an event (without s3:) of a key.
