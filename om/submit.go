@@ -103,6 +103,9 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	if err := s.checkMetadata(req); err != nil {
 		return nil, err
 	}
+	if err := s.awaitHandOver(ctx); err != nil {
+		return nil, err
+	}
 	return s.answerClient(ctx, req)
 }
 

@@ -57,7 +57,7 @@ func (e *edit) apply(tx *table.Txn) {
 		table.Nodes.Delete(tx, id)
 	}
 	// With the original's keys for signing tokens, om would refuse the restored store's new admin key.
-	forgetTokenKeys(tx)
+	state.ForgetTokenKeys(tx)
 	e.registerBackupAsNode(tx)
 
 	// The next two steps adapt the redundancy. They need to know whether the original could keep three copies at all.
@@ -75,14 +75,6 @@ func (e *edit) summarizeObjects(tx *table.Txn) {
 	const sinceFirstIndex = 0 // of om's log, so that all objects are examined
 	_, e.Objects = state.TotalUsage(tx)
 	e.MissingKeys = missingKeys(tx, sinceFirstIndex, e.Keyrings)
-}
-
-// forgetTokenKeys deletes the keys with which the original store signed its tokens. The restored store gets a new admin
-// key, and om does not accept a new admin key while it has token keys from before.
-func forgetTokenKeys(tx *table.Txn) {
-	for _, name := range keysOf(table.TokenKeys.Iter(tx, nil)) {
-		table.TokenKeys.Delete(tx, name)
-	}
 }
 
 // registerBackupAsNode adds a virtual datanode that stands for the backup. The node starts in maintenance. It is

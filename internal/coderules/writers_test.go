@@ -12,11 +12,11 @@ import (
 )
 
 // Versions change in one way: a handler describes edits, and the function change in om/state makes them. Only the
-// expiry of the history, the release of its locks, the rewrap of data keys, and the parts of uploads, which are no
-// versions, have writers of their own.
+// expiry of the history, the release of its locks, the rewrap of data keys, the hand-over of the first secure start,
+// and the parts of uploads, which are no versions, have writers of their own.
 var (
 	changeFiles = []string{"om/state/change.go", "om/state/change_rows.go", "om/state/history_keep.go",
-		"om/state/change_data_keys.go"}
+		"om/state/change_data_keys.go", "om/state/hand_over.go"}
 	pastFiles  = append([]string{"om/state/history_drop.go"}, changeFiles...)
 	blockFiles = []string{"om/state/block_references.go"}
 )

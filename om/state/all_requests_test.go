@@ -47,7 +47,7 @@ func neverDrawn(acknowledged map[string]int) (names []string) {
 		create_container set_container_state set_container_replicas set_container_shards fence_containers
 		forget_containers set_missing_blocks set_bad_blocks register_node set_node_state forget_node
 		init_cluster set_feature_level reserve_ids skip_ids set_token_keys replace_secrets replace_data_keys record_key_uses
-		resume_from_copy resume_after_restore expect_backup record_check mend note_routine`)
+		resume_from_copy resume_after_restore expect_backup record_check mend note_routine hand_over_objects`)
 	fields := (&ompb.Request{}).ProtoReflect().Descriptor().Oneofs().ByName("op").Fields()
 	for i := range fields.Len() {
 		req, name := &ompb.Request{}, string(fields.Get(i).Name())

@@ -65,8 +65,11 @@ func Apply(tx *table.Txn, index uint64, req *ompb.Request) *ompb.Response {
 		resp = respond(nil, err)
 	} else if err := c.checkPremises(req.Premises...); err != nil {
 		resp = respond(nil, err)
+	} else if err := c.checkNotSeeded(); err != nil {
+		resp = respond(nil, err)
 	} else {
 		resp = respond(handler.run(c, op))
+		c.noteSeeded(resp)
 	}
 	c.keepResponse(resp)
 	return resp

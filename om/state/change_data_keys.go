@@ -20,7 +20,6 @@ func (c *call) replaceDataKeys(r *ompb.ReplaceDataKeys) (*ompb.Response, error) 
 	if err := checkReplacements(r.Replacements); err != nil {
 		return nil, err
 	}
-	tableByID := []table.KeyTable{ompb.InKeys: table.Keys, ompb.InVersions: table.Versions, ompb.InPast: table.Past}
 	for _, replacement := range r.Replacements {
 		row := replacement.Position.Row
 		if replacement.Position.Table == ompb.InUploads {
@@ -32,13 +31,18 @@ func (c *call) replaceDataKeys(r *ompb.ReplaceDataKeys) (*ompb.Response, error) 
 		}
 
 		// Brief and Change are like Get and Put, but leave a version's long lists of blocks and parts alone.
-		versionTable := tableByID[replacement.Position.Table]
-		version := versionTable.Brief(c.tx, row)
+		versions := versionTable(replacement.Position.Table)
+		version := versions.Brief(c.tx, row)
 		if replaceDataKey(version.GetEncryption(), replacement) {
-			versionTable.Change(c.tx, row, version)
+			versions.Change(c.tx, row, version)
 		}
 	}
 	return nil, nil
+}
+
+// versionTable returns the table with the id ompb.InKeys, ompb.InVersions or ompb.InPast.
+func versionTable(id uint32) table.KeyTable {
+	return []table.KeyTable{ompb.InKeys: table.Keys, ompb.InVersions: table.Versions, ompb.InPast: table.Past}[id]
 }
 
 // checkReplacements validates the entries of a ReplaceDataKeys request. Each must name a row in a known table, and have

@@ -14,8 +14,9 @@
 // Begin with apply.go and handlers.go. Then read commit_key.go, and change.go, through which every change of a version
 // passes. The other files fall into these groups:
 //
-//   - Objects: *_key.go, delete_keys.go, append.go, *upload.go, list_*.go, *version*.go, tags.go, acl.go.
-//   - What can refuse a write: premises.go, object_lock.go, quota.go, limits.go.
+//   - Objects: *_key.go, delete_keys.go, append.go, *upload.go, list_*.go, *version*.go, tags.go, acl.go,
+//     hand_over.go.
+//   - What can refuse a write: premises.go, seeded.go, object_lock.go, quota.go, limits.go.
 //   - Buckets and volumes: bucket*.go, volume.go, *usage.go.
 //   - Blocks and where they are: *block*.go, layout.go, *containers.go, datanodes.go.
 //   - Soft delete, snapshots, forks and undo: history_*.go, beginning with history_keep.go and history_read.go.

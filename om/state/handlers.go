@@ -28,6 +28,7 @@ var changes = newHandlers(
 	inBucket((*call).setKeyACL),
 	inBucket((*call).setKeyLock),
 	handle((*call).replaceLocks),
+	handle((*call).handOverObjects),
 	handle((*call).forgetEvents),
 
 	// Replication to other stores
@@ -115,6 +116,7 @@ var reads = newHandlers(
 	inUpload((*call).listParts),
 	inBucket((*call).getUploadPart),
 	inBucket((*call).listUploads),
+	handle((*call).listSeeded),
 
 	// Replication to other stores
 	handle((*call).listTargets),

@@ -28,6 +28,16 @@ func (c *call) setTokenKeys(r *ompb.SetTokenKeys) (*ompb.Response, error) {
 	return nil, nil
 }
 
+// HasRunSecurely reports whether the store has ever served clients in secure mode, which needs token keys.
+func HasRunSecurely(tx *table.Txn) bool { return table.TokenKeys.Has(tx, []byte(tokenKeysRow)) }
+
+// ForgetTokenKeys removes the token keys, but keeps their row for HasRunSecurely.
+func ForgetTokenKeys(tx *table.Txn) {
+	if HasRunSecurely(tx) {
+		table.TokenKeys.Put(tx, []byte(tokenKeysRow), &ompb.SetTokenKeys{})
+	}
+}
+
 // TokenKeys returns the sealed token keys, newest last.
 func TokenKeys(tx *table.Txn) []*ompb.SealedTokenKey {
 	return table.TokenKeys.Get(tx, []byte(tokenKeysRow)).GetKeys()

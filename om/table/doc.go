@@ -37,7 +37,7 @@
 //	'S' session client                                     low u64, last_ns u64
 //	'L' cluster (nothing)                                  cluster id
 //	'X' extra   name                                       data of package raftnode (raft's configuration, time)
-//	't' tokens  "token-keys"                               SetTokenKeys
+//	't' tokens  "token-keys"                               SetTokenKeys; the row exists once a store was secure
 //	'g' documnt bucket u64, kind                           BucketDocument
 //	'a' user    name                                       UserInfo
 //	'e' userOf  "i" canonical id, or "m" e-mail            name
@@ -60,6 +60,7 @@
 //	'A' restore (nothing)                                  RestoreInfo
 //	'W' backup (nothing)                                   BackupNeeds
 //	'K' check   (nothing)                                  CheckRecord
+//	'o' seeded  digest of a name in a seed folder          empty
 //	'M' applied (nothing)                                  index u64, term u64, Sum: rows u64, hash u64
 //
 // Every value starts with the format byte 0x01. So no value is empty, and the format of every kind

@@ -36,6 +36,7 @@ var (
 	Restore         = rowsOf[ompb.RestoreInfo]('A')
 	Backup          = rowsOf[ompb.BackupNeeds]('W')
 	Check           = rowsOf[ompb.CheckRecord]('K')
+	Seeded          = Raw{'o'}
 	Usage           = decodedOf[ompb.Usage]('q')
 )
 

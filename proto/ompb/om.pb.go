@@ -137,7 +137,7 @@ func (x ControlReplication_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlReplication_Action.Descriptor instead.
 func (ControlReplication_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{109, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{112, 0}
 }
 
 type Problem_Severity int32
@@ -186,7 +186,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127, 0}
 }
 
 type ChangeGroup_Action int32
@@ -241,7 +241,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133, 0}
 }
 
 type GetSecret_Action int32
@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169, 0}
 }
 
 type Request struct {
@@ -327,6 +327,9 @@ type Request struct {
 	// What the sender's decision to make this change depends on. Unless all of it still holds, nothing is changed, and
 	// the error is PREMISE_FAILED.
 	Premises []*Premise `protobuf:"bytes,1920,rep,name=premises,proto3" json:"premises,omitempty"`
+	// With CreateBucket or CommitKey: the digest that stands for a folder or file of a seed. om records it, also if the
+	// bucket exists or the condition fails, and refuses every later request with this digest as PRECONDITION_FAILED.
+	Seed []byte `protobuf:"bytes,1930,opt,name=seed,proto3" json:"seed,omitempty"`
 	// Types that are valid to be assigned to Op:
 	//
 	//	*Request_CreateVolume
@@ -355,6 +358,8 @@ type Request struct {
 	//	*Request_ListVersions
 	//	*Request_SetKeyAcl
 	//	*Request_SetKeyLock
+	//	*Request_HandOverObjects
+	//	*Request_ListSeeded
 	//	*Request_CreateUpload
 	//	*Request_CommitPart
 	//	*Request_ListParts
@@ -608,6 +613,13 @@ func (x *Request) GetPremises() []*Premise {
 	return nil
 }
 
+func (x *Request) GetSeed() []byte {
+	if x != nil {
+		return x.Seed
+	}
+	return nil
+}
+
 func (x *Request) GetOp() isRequest_Op {
 	if x != nil {
 		return x.Op
@@ -844,6 +856,24 @@ func (x *Request) GetSetKeyLock() *SetKeyLock {
 	if x != nil {
 		if x, ok := x.Op.(*Request_SetKeyLock); ok {
 			return x.SetKeyLock
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetHandOverObjects() *HandOverObjects {
+	if x != nil {
+		if x, ok := x.Op.(*Request_HandOverObjects); ok {
+			return x.HandOverObjects
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetListSeeded() *ListSeeded {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ListSeeded); ok {
+			return x.ListSeeded
 		}
 	}
 	return nil
@@ -1848,6 +1878,14 @@ type Request_SetKeyLock struct {
 	SetKeyLock *SetKeyLock `protobuf:"bytes,39,opt,name=set_key_lock,json=setKeyLock,proto3,oneof"`
 }
 
+type Request_HandOverObjects struct {
+	HandOverObjects *HandOverObjects `protobuf:"bytes,1931,opt,name=hand_over_objects,json=handOverObjects,proto3,oneof"`
+}
+
+type Request_ListSeeded struct {
+	ListSeeded *ListSeeded `protobuf:"bytes,1932,opt,name=list_seeded,json=listSeeded,proto3,oneof"`
+}
+
 type Request_CreateUpload struct {
 	CreateUpload *CreateUpload `protobuf:"bytes,40,opt,name=create_upload,json=createUpload,proto3,oneof"`
 }
@@ -2296,6 +2334,10 @@ func (*Request_SetKeyAcl) isRequest_Op() {}
 
 func (*Request_SetKeyLock) isRequest_Op() {}
 
+func (*Request_HandOverObjects) isRequest_Op() {}
+
+func (*Request_ListSeeded) isRequest_Op() {}
+
 func (*Request_CreateUpload) isRequest_Op() {}
 
 func (*Request_CommitPart) isRequest_Op() {}
@@ -2622,6 +2664,7 @@ type Response struct {
 	//	*Response_IamHistory
 	//	*Response_Openings
 	//	*Response_Check
+	//	*Response_Seeded
 	Result        isResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3180,6 +3223,15 @@ func (x *Response) GetCheck() *CheckReport {
 	return nil
 }
 
+func (x *Response) GetSeeded() *SeededList {
+	if x != nil {
+		if x, ok := x.Result.(*Response_Seeded); ok {
+			return x.Seeded
+		}
+	}
+	return nil
+}
+
 type isResponse_Result interface {
 	isResponse_Result()
 }
@@ -3404,6 +3456,10 @@ type Response_Check struct {
 	Check *CheckReport `protobuf:"bytes,700,opt,name=check,proto3,oneof"`
 }
 
+type Response_Seeded struct {
+	Seeded *SeededList `protobuf:"bytes,1932,opt,name=seeded,proto3,oneof"`
+}
+
 func (*Response_Volume) isResponse_Result() {}
 
 func (*Response_Volumes) isResponse_Result() {}
@@ -3513,6 +3569,8 @@ func (*Response_IamHistory) isResponse_Result() {}
 func (*Response_Openings) isResponse_Result() {}
 
 func (*Response_Check) isResponse_Result() {}
+
+func (*Response_Seeded) isResponse_Result() {}
 
 type CreateVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7594,6 +7652,148 @@ func (x *CommitKey) GetWriteOffset() uint64 {
 	return 0
 }
 
+// ListSeeded lists the values of Request.seed that om has recorded, in order.
+type ListSeeded struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         []byte                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"` // exclusive
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListSeeded) Reset() {
+	*x = ListSeeded{}
+	mi := &file_ompb_om_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListSeeded) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListSeeded) ProtoMessage() {}
+
+func (x *ListSeeded) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListSeeded.ProtoReflect.Descriptor instead.
+func (*ListSeeded) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *ListSeeded) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+type SeededList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digests       [][]byte               `protobuf:"bytes,1,rep,name=digests,proto3" json:"digests,omitempty"`
+	Truncated     bool                   `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SeededList) Reset() {
+	*x = SeededList{}
+	mi := &file_ompb_om_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SeededList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SeededList) ProtoMessage() {}
+
+func (x *SeededList) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SeededList.ProtoReflect.Descriptor instead.
+func (*SeededList) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *SeededList) GetDigests() [][]byte {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
+func (x *SeededList) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+// HandOverObjects gives versions and uploads another owner, at the first secure start of a store.
+type HandOverObjects struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rows          []*HandOverObjects_Row `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandOverObjects) Reset() {
+	*x = HandOverObjects{}
+	mi := &file_ompb_om_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOverObjects) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOverObjects) ProtoMessage() {}
+
+func (x *HandOverObjects) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOverObjects.ProtoReflect.Descriptor instead.
+func (*HandOverObjects) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *HandOverObjects) GetRows() []*HandOverObjects_Row {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
 // GetKey: version_id "" is the current version, "null" the null version. A delete
 // marker is answered as a key with delete_marker set, not as an error.
 type GetKey struct {
@@ -7611,7 +7811,7 @@ type GetKey struct {
 
 func (x *GetKey) Reset() {
 	*x = GetKey{}
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7623,7 +7823,7 @@ func (x *GetKey) String() string {
 func (*GetKey) ProtoMessage() {}
 
 func (x *GetKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7636,7 +7836,7 @@ func (x *GetKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKey.ProtoReflect.Descriptor instead.
 func (*GetKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{48}
+	return file_ompb_om_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetKey) GetRef() *BucketRef {
@@ -7704,7 +7904,7 @@ type KeyResult struct {
 
 func (x *KeyResult) Reset() {
 	*x = KeyResult{}
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7716,7 +7916,7 @@ func (x *KeyResult) String() string {
 func (*KeyResult) ProtoMessage() {}
 
 func (x *KeyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7729,7 +7929,7 @@ func (x *KeyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyResult.ProtoReflect.Descriptor instead.
 func (*KeyResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{49}
+	return file_ompb_om_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *KeyResult) GetKey() *KeyInfo {
@@ -7784,7 +7984,7 @@ type Replicas struct {
 
 func (x *Replicas) Reset() {
 	*x = Replicas{}
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7796,7 +7996,7 @@ func (x *Replicas) String() string {
 func (*Replicas) ProtoMessage() {}
 
 func (x *Replicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7809,7 +8009,7 @@ func (x *Replicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replicas.ProtoReflect.Descriptor instead.
 func (*Replicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{50}
+	return file_ompb_om_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Replicas) GetNodes() []*commonpb.Node {
@@ -7843,7 +8043,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7855,7 +8055,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7868,7 +8068,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{51}
+	return file_ompb_om_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Layout) GetIndex() uint64 {
@@ -7933,7 +8133,7 @@ type GetLayoutBlocks struct {
 
 func (x *GetLayoutBlocks) Reset() {
 	*x = GetLayoutBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7945,7 +8145,7 @@ func (x *GetLayoutBlocks) String() string {
 func (*GetLayoutBlocks) ProtoMessage() {}
 
 func (x *GetLayoutBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7958,7 +8158,7 @@ func (x *GetLayoutBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLayoutBlocks.ProtoReflect.Descriptor instead.
 func (*GetLayoutBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{52}
+	return file_ompb_om_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetLayoutBlocks) GetLayout() *Layout {
@@ -7999,7 +8199,7 @@ type LayoutRow struct {
 
 func (x *LayoutRow) Reset() {
 	*x = LayoutRow{}
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8011,7 +8211,7 @@ func (x *LayoutRow) String() string {
 func (*LayoutRow) ProtoMessage() {}
 
 func (x *LayoutRow) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8024,7 +8224,7 @@ func (x *LayoutRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutRow.ProtoReflect.Descriptor instead.
 func (*LayoutRow) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{53}
+	return file_ompb_om_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LayoutRow) GetRow() uint64 {
@@ -8053,7 +8253,7 @@ type BlockPage struct {
 
 func (x *BlockPage) Reset() {
 	*x = BlockPage{}
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8065,7 +8265,7 @@ func (x *BlockPage) String() string {
 func (*BlockPage) ProtoMessage() {}
 
 func (x *BlockPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8078,7 +8278,7 @@ func (x *BlockPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockPage.ProtoReflect.Descriptor instead.
 func (*BlockPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{54}
+	return file_ompb_om_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *BlockPage) GetBlocks() []*commonpb.Block {
@@ -8125,7 +8325,7 @@ type GetLayoutParts struct {
 
 func (x *GetLayoutParts) Reset() {
 	*x = GetLayoutParts{}
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8137,7 +8337,7 @@ func (x *GetLayoutParts) String() string {
 func (*GetLayoutParts) ProtoMessage() {}
 
 func (x *GetLayoutParts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8150,7 +8350,7 @@ func (x *GetLayoutParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLayoutParts.ProtoReflect.Descriptor instead.
 func (*GetLayoutParts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{55}
+	return file_ompb_om_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetLayoutParts) GetLayout() *Layout {
@@ -8215,7 +8415,7 @@ type PartPage struct {
 
 func (x *PartPage) Reset() {
 	*x = PartPage{}
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8227,7 +8427,7 @@ func (x *PartPage) String() string {
 func (*PartPage) ProtoMessage() {}
 
 func (x *PartPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8240,7 +8440,7 @@ func (x *PartPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartPage.ProtoReflect.Descriptor instead.
 func (*PartPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{56}
+	return file_ompb_om_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PartPage) GetParts() []*Part {
@@ -8289,7 +8489,7 @@ type FreedLayout struct {
 
 func (x *FreedLayout) Reset() {
 	*x = FreedLayout{}
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8301,7 +8501,7 @@ func (x *FreedLayout) String() string {
 func (*FreedLayout) ProtoMessage() {}
 
 func (x *FreedLayout) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8314,7 +8514,7 @@ func (x *FreedLayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedLayout.ProtoReflect.Descriptor instead.
 func (*FreedLayout) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{57}
+	return file_ompb_om_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FreedLayout) GetLayout() *Layout {
@@ -8341,7 +8541,7 @@ type ForgetLayouts struct {
 
 func (x *ForgetLayouts) Reset() {
 	*x = ForgetLayouts{}
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8353,7 +8553,7 @@ func (x *ForgetLayouts) String() string {
 func (*ForgetLayouts) ProtoMessage() {}
 
 func (x *ForgetLayouts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8366,7 +8566,7 @@ func (x *ForgetLayouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetLayouts.ProtoReflect.Descriptor instead.
 func (*ForgetLayouts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{58}
+	return file_ompb_om_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ForgetLayouts) GetLayouts() []*Layout {
@@ -8392,7 +8592,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8404,7 +8604,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8417,7 +8617,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{59}
+	return file_ompb_om_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListKeys) GetRef() *BucketRef {
@@ -8490,7 +8690,7 @@ type KeyList struct {
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8502,7 +8702,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8515,7 +8715,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{60}
+	return file_ompb_om_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *KeyList) GetKeys() []*KeyInfo {
@@ -8563,7 +8763,7 @@ type ListVersions struct {
 
 func (x *ListVersions) Reset() {
 	*x = ListVersions{}
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8575,7 +8775,7 @@ func (x *ListVersions) String() string {
 func (*ListVersions) ProtoMessage() {}
 
 func (x *ListVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8588,7 +8788,7 @@ func (x *ListVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersions.ProtoReflect.Descriptor instead.
 func (*ListVersions) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{61}
+	return file_ompb_om_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListVersions) GetRef() *BucketRef {
@@ -8660,7 +8860,7 @@ type VersionList struct {
 
 func (x *VersionList) Reset() {
 	*x = VersionList{}
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8672,7 +8872,7 @@ func (x *VersionList) String() string {
 func (*VersionList) ProtoMessage() {}
 
 func (x *VersionList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8685,7 +8885,7 @@ func (x *VersionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionList.ProtoReflect.Descriptor instead.
 func (*VersionList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{62}
+	return file_ompb_om_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *VersionList) GetVersions() []*KeyInfo {
@@ -8735,7 +8935,7 @@ type DeleteKeys struct {
 
 func (x *DeleteKeys) Reset() {
 	*x = DeleteKeys{}
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8747,7 +8947,7 @@ func (x *DeleteKeys) String() string {
 func (*DeleteKeys) ProtoMessage() {}
 
 func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8760,7 +8960,7 @@ func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeys.ProtoReflect.Descriptor instead.
 func (*DeleteKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{63}
+	return file_ompb_om_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DeleteKeys) GetRef() *BucketRef {
@@ -8812,7 +9012,7 @@ type KeyToDelete struct {
 
 func (x *KeyToDelete) Reset() {
 	*x = KeyToDelete{}
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8824,7 +9024,7 @@ func (x *KeyToDelete) String() string {
 func (*KeyToDelete) ProtoMessage() {}
 
 func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8837,7 +9037,7 @@ func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToDelete.ProtoReflect.Descriptor instead.
 func (*KeyToDelete) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{64}
+	return file_ompb_om_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *KeyToDelete) GetKey() string {
@@ -8926,7 +9126,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8938,7 +9138,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8951,7 +9151,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{65}
+	return file_ompb_om_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -8974,7 +9174,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8986,7 +9186,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8999,7 +9199,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{66}
+	return file_ompb_om_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DeleteResult) GetError() *commonpb.Error {
@@ -9066,7 +9266,7 @@ type CopyKey struct {
 
 func (x *CopyKey) Reset() {
 	*x = CopyKey{}
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9078,7 +9278,7 @@ func (x *CopyKey) String() string {
 func (*CopyKey) ProtoMessage() {}
 
 func (x *CopyKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9091,7 +9291,7 @@ func (x *CopyKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyKey.ProtoReflect.Descriptor instead.
 func (*CopyKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{67}
+	return file_ompb_om_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CopyKey) GetSource() *BucketRef {
@@ -9238,7 +9438,7 @@ type RenameKey struct {
 
 func (x *RenameKey) Reset() {
 	*x = RenameKey{}
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9250,7 +9450,7 @@ func (x *RenameKey) String() string {
 func (*RenameKey) ProtoMessage() {}
 
 func (x *RenameKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9263,7 +9463,7 @@ func (x *RenameKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameKey.ProtoReflect.Descriptor instead.
 func (*RenameKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{68}
+	return file_ompb_om_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RenameKey) GetRef() *BucketRef {
@@ -9336,7 +9536,7 @@ type SetKeyTags struct {
 
 func (x *SetKeyTags) Reset() {
 	*x = SetKeyTags{}
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9348,7 +9548,7 @@ func (x *SetKeyTags) String() string {
 func (*SetKeyTags) ProtoMessage() {}
 
 func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9361,7 +9561,7 @@ func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyTags.ProtoReflect.Descriptor instead.
 func (*SetKeyTags) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{69}
+	return file_ompb_om_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SetKeyTags) GetRef() *BucketRef {
@@ -9420,7 +9620,7 @@ type SetKeyACL struct {
 
 func (x *SetKeyACL) Reset() {
 	*x = SetKeyACL{}
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9432,7 +9632,7 @@ func (x *SetKeyACL) String() string {
 func (*SetKeyACL) ProtoMessage() {}
 
 func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9445,7 +9645,7 @@ func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyACL.ProtoReflect.Descriptor instead.
 func (*SetKeyACL) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{70}
+	return file_ompb_om_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SetKeyACL) GetRef() *BucketRef {
@@ -9509,7 +9709,7 @@ type SetKeyLock struct {
 
 func (x *SetKeyLock) Reset() {
 	*x = SetKeyLock{}
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9521,7 +9721,7 @@ func (x *SetKeyLock) String() string {
 func (*SetKeyLock) ProtoMessage() {}
 
 func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9534,7 +9734,7 @@ func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyLock.ProtoReflect.Descriptor instead.
 func (*SetKeyLock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{71}
+	return file_ompb_om_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SetKeyLock) GetRef() *BucketRef {
@@ -9635,7 +9835,7 @@ type CreateUpload struct {
 
 func (x *CreateUpload) Reset() {
 	*x = CreateUpload{}
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9647,7 +9847,7 @@ func (x *CreateUpload) String() string {
 func (*CreateUpload) ProtoMessage() {}
 
 func (x *CreateUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9660,7 +9860,7 @@ func (x *CreateUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUpload.ProtoReflect.Descriptor instead.
 func (*CreateUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{72}
+	return file_ompb_om_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CreateUpload) GetRef() *BucketRef {
@@ -9783,7 +9983,7 @@ type UploadInfo struct {
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9795,7 +9995,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9808,7 +10008,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{73}
+	return file_ompb_om_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *UploadInfo) GetUploadId() string {
@@ -9963,7 +10163,7 @@ type GetUpload struct {
 
 func (x *GetUpload) Reset() {
 	*x = GetUpload{}
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9975,7 +10175,7 @@ func (x *GetUpload) String() string {
 func (*GetUpload) ProtoMessage() {}
 
 func (x *GetUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9988,7 +10188,7 @@ func (x *GetUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpload.ProtoReflect.Descriptor instead.
 func (*GetUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{74}
+	return file_ompb_om_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GetUpload) GetRef() *BucketRef {
@@ -10038,7 +10238,7 @@ type CommitPart struct {
 
 func (x *CommitPart) Reset() {
 	*x = CommitPart{}
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10050,7 +10250,7 @@ func (x *CommitPart) String() string {
 func (*CommitPart) ProtoMessage() {}
 
 func (x *CommitPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10063,7 +10263,7 @@ func (x *CommitPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPart.ProtoReflect.Descriptor instead.
 func (*CommitPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{75}
+	return file_ompb_om_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CommitPart) GetRef() *BucketRef {
@@ -10159,7 +10359,7 @@ type PartInfo struct {
 
 func (x *PartInfo) Reset() {
 	*x = PartInfo{}
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10171,7 +10371,7 @@ func (x *PartInfo) String() string {
 func (*PartInfo) ProtoMessage() {}
 
 func (x *PartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10184,7 +10384,7 @@ func (x *PartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartInfo.ProtoReflect.Descriptor instead.
 func (*PartInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{76}
+	return file_ompb_om_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PartInfo) GetNumber() uint32 {
@@ -10257,7 +10457,7 @@ type ListParts struct {
 
 func (x *ListParts) Reset() {
 	*x = ListParts{}
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10269,7 +10469,7 @@ func (x *ListParts) String() string {
 func (*ListParts) ProtoMessage() {}
 
 func (x *ListParts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10282,7 +10482,7 @@ func (x *ListParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParts.ProtoReflect.Descriptor instead.
 func (*ListParts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{77}
+	return file_ompb_om_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListParts) GetRef() *BucketRef {
@@ -10338,7 +10538,7 @@ type PartList struct {
 
 func (x *PartList) Reset() {
 	*x = PartList{}
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10350,7 +10550,7 @@ func (x *PartList) String() string {
 func (*PartList) ProtoMessage() {}
 
 func (x *PartList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10363,7 +10563,7 @@ func (x *PartList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartList.ProtoReflect.Descriptor instead.
 func (*PartList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{78}
+	return file_ompb_om_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PartList) GetParts() []*PartInfo {
@@ -10402,7 +10602,7 @@ type GetUploadPart struct {
 
 func (x *GetUploadPart) Reset() {
 	*x = GetUploadPart{}
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10414,7 +10614,7 @@ func (x *GetUploadPart) String() string {
 func (*GetUploadPart) ProtoMessage() {}
 
 func (x *GetUploadPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10427,7 +10627,7 @@ func (x *GetUploadPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUploadPart.ProtoReflect.Descriptor instead.
 func (*GetUploadPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{79}
+	return file_ompb_om_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *GetUploadPart) GetRef() *BucketRef {
@@ -10484,7 +10684,7 @@ type CompleteUpload struct {
 
 func (x *CompleteUpload) Reset() {
 	*x = CompleteUpload{}
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10496,7 +10696,7 @@ func (x *CompleteUpload) String() string {
 func (*CompleteUpload) ProtoMessage() {}
 
 func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10509,7 +10709,7 @@ func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteUpload.ProtoReflect.Descriptor instead.
 func (*CompleteUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{80}
+	return file_ompb_om_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CompleteUpload) GetRef() *BucketRef {
@@ -10601,7 +10801,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10613,7 +10813,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10626,7 +10826,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{81}
+	return file_ompb_om_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AbortUpload) GetRef() *BucketRef {
@@ -10672,7 +10872,7 @@ type ListUploads struct {
 
 func (x *ListUploads) Reset() {
 	*x = ListUploads{}
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10684,7 +10884,7 @@ func (x *ListUploads) String() string {
 func (*ListUploads) ProtoMessage() {}
 
 func (x *ListUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10697,7 +10897,7 @@ func (x *ListUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploads.ProtoReflect.Descriptor instead.
 func (*ListUploads) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{82}
+	return file_ompb_om_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListUploads) GetRef() *BucketRef {
@@ -10762,7 +10962,7 @@ type UploadList struct {
 
 func (x *UploadList) Reset() {
 	*x = UploadList{}
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10774,7 +10974,7 @@ func (x *UploadList) String() string {
 func (*UploadList) ProtoMessage() {}
 
 func (x *UploadList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10787,7 +10987,7 @@ func (x *UploadList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadList.ProtoReflect.Descriptor instead.
 func (*UploadList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{83}
+	return file_ompb_om_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *UploadList) GetUploads() []*UploadInfo {
@@ -10850,7 +11050,7 @@ type AllocateBlocks struct {
 
 func (x *AllocateBlocks) Reset() {
 	*x = AllocateBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10862,7 +11062,7 @@ func (x *AllocateBlocks) String() string {
 func (*AllocateBlocks) ProtoMessage() {}
 
 func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10875,7 +11075,7 @@ func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateBlocks.ProtoReflect.Descriptor instead.
 func (*AllocateBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{84}
+	return file_ompb_om_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AllocateBlocks) GetCount() uint32 {
@@ -10968,7 +11168,7 @@ type BlockLeases struct {
 
 func (x *BlockLeases) Reset() {
 	*x = BlockLeases{}
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10980,7 +11180,7 @@ func (x *BlockLeases) String() string {
 func (*BlockLeases) ProtoMessage() {}
 
 func (x *BlockLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10993,7 +11193,7 @@ func (x *BlockLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLeases.ProtoReflect.Descriptor instead.
 func (*BlockLeases) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{85}
+	return file_ompb_om_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *BlockLeases) GetLeases() []*BlockLease {
@@ -11044,7 +11244,7 @@ type BlockLease struct {
 
 func (x *BlockLease) Reset() {
 	*x = BlockLease{}
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11056,7 +11256,7 @@ func (x *BlockLease) String() string {
 func (*BlockLease) ProtoMessage() {}
 
 func (x *BlockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11069,7 +11269,7 @@ func (x *BlockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLease.ProtoReflect.Descriptor instead.
 func (*BlockLease) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{86}
+	return file_ompb_om_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *BlockLease) GetId() *commonpb.BlockID {
@@ -11120,7 +11320,7 @@ type ReportBadReplica struct {
 
 func (x *ReportBadReplica) Reset() {
 	*x = ReportBadReplica{}
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11132,7 +11332,7 @@ func (x *ReportBadReplica) String() string {
 func (*ReportBadReplica) ProtoMessage() {}
 
 func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11145,7 +11345,7 @@ func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBadReplica.ProtoReflect.Descriptor instead.
 func (*ReportBadReplica) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{87}
+	return file_ompb_om_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReportBadReplica) GetBlock() *commonpb.BlockID {
@@ -11188,7 +11388,7 @@ type KeepBlocks struct {
 
 func (x *KeepBlocks) Reset() {
 	*x = KeepBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11200,7 +11400,7 @@ func (x *KeepBlocks) String() string {
 func (*KeepBlocks) ProtoMessage() {}
 
 func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11213,7 +11413,7 @@ func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepBlocks.ProtoReflect.Descriptor instead.
 func (*KeepBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{88}
+	return file_ompb_om_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *KeepBlocks) GetBlocks() []*commonpb.BlockID {
@@ -11241,7 +11441,7 @@ type ReleaseBlocks struct {
 
 func (x *ReleaseBlocks) Reset() {
 	*x = ReleaseBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11253,7 +11453,7 @@ func (x *ReleaseBlocks) String() string {
 func (*ReleaseBlocks) ProtoMessage() {}
 
 func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11266,7 +11466,7 @@ func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBlocks.ProtoReflect.Descriptor instead.
 func (*ReleaseBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{89}
+	return file_ompb_om_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ReleaseBlocks) GetBlocks() []*commonpb.Block {
@@ -11309,7 +11509,7 @@ type ContainerInfo struct {
 
 func (x *ContainerInfo) Reset() {
 	*x = ContainerInfo{}
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11321,7 +11521,7 @@ func (x *ContainerInfo) String() string {
 func (*ContainerInfo) ProtoMessage() {}
 
 func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11334,7 +11534,7 @@ func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerInfo.ProtoReflect.Descriptor instead.
 func (*ContainerInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{90}
+	return file_ompb_om_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ContainerInfo) GetId() uint64 {
@@ -11474,7 +11674,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11486,7 +11686,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11499,7 +11699,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{91}
+	return file_ompb_om_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReplicaInfo) GetNode() string {
@@ -11574,7 +11774,7 @@ type GetContainer struct {
 
 func (x *GetContainer) Reset() {
 	*x = GetContainer{}
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11586,7 +11786,7 @@ func (x *GetContainer) String() string {
 func (*GetContainer) ProtoMessage() {}
 
 func (x *GetContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11599,7 +11799,7 @@ func (x *GetContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContainer.ProtoReflect.Descriptor instead.
 func (*GetContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{92}
+	return file_ompb_om_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *GetContainer) GetContainer() uint64 {
@@ -11618,7 +11818,7 @@ type CloseContainerNow struct {
 
 func (x *CloseContainerNow) Reset() {
 	*x = CloseContainerNow{}
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11630,7 +11830,7 @@ func (x *CloseContainerNow) String() string {
 func (*CloseContainerNow) ProtoMessage() {}
 
 func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11643,7 +11843,7 @@ func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseContainerNow.ProtoReflect.Descriptor instead.
 func (*CloseContainerNow) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{93}
+	return file_ompb_om_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CloseContainerNow) GetContainer() uint64 {
@@ -11666,7 +11866,7 @@ type ListContainerBlocks struct {
 
 func (x *ListContainerBlocks) Reset() {
 	*x = ListContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11678,7 +11878,7 @@ func (x *ListContainerBlocks) String() string {
 func (*ListContainerBlocks) ProtoMessage() {}
 
 func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11691,7 +11891,7 @@ func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ListContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{94}
+	return file_ompb_om_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListContainerBlocks) GetContainer() uint64 {
@@ -11728,7 +11928,7 @@ type ContainerBlocks struct {
 
 func (x *ContainerBlocks) Reset() {
 	*x = ContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11740,7 +11940,7 @@ func (x *ContainerBlocks) String() string {
 func (*ContainerBlocks) ProtoMessage() {}
 
 func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11753,7 +11953,7 @@ func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{95}
+	return file_ompb_om_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ContainerBlocks) GetContainer() *ContainerInfo {
@@ -11804,7 +12004,7 @@ type ContainerBlock struct {
 
 func (x *ContainerBlock) Reset() {
 	*x = ContainerBlock{}
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11816,7 +12016,7 @@ func (x *ContainerBlock) String() string {
 func (*ContainerBlock) ProtoMessage() {}
 
 func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11829,7 +12029,7 @@ func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlock.ProtoReflect.Descriptor instead.
 func (*ContainerBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{96}
+	return file_ompb_om_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ContainerBlock) GetLocal() uint64 {
@@ -11877,7 +12077,7 @@ type GetReplication struct {
 
 func (x *GetReplication) Reset() {
 	*x = GetReplication{}
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11889,7 +12089,7 @@ func (x *GetReplication) String() string {
 func (*GetReplication) ProtoMessage() {}
 
 func (x *GetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11902,7 +12102,7 @@ func (x *GetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReplication.ProtoReflect.Descriptor instead.
 func (*GetReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{97}
+	return file_ompb_om_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *GetReplication) GetPlan() *Plan {
@@ -11923,7 +12123,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11935,7 +12135,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11948,7 +12148,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{98}
+	return file_ompb_om_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Plan) GetNodeStates() map[string]string {
@@ -11983,7 +12183,7 @@ type PlannedStep struct {
 
 func (x *PlannedStep) Reset() {
 	*x = PlannedStep{}
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11995,7 +12195,7 @@ func (x *PlannedStep) String() string {
 func (*PlannedStep) ProtoMessage() {}
 
 func (x *PlannedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12008,7 +12208,7 @@ func (x *PlannedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedStep.ProtoReflect.Descriptor instead.
 func (*PlannedStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{99}
+	return file_ompb_om_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *PlannedStep) GetWhat() string {
@@ -12093,7 +12293,7 @@ type ReplicationReport struct {
 
 func (x *ReplicationReport) Reset() {
 	*x = ReplicationReport{}
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12105,7 +12305,7 @@ func (x *ReplicationReport) String() string {
 func (*ReplicationReport) ProtoMessage() {}
 
 func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12118,7 +12318,7 @@ func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationReport.ProtoReflect.Descriptor instead.
 func (*ReplicationReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{100}
+	return file_ompb_om_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ReplicationReport) GetRunning() bool {
@@ -12225,7 +12425,7 @@ type EncodingReport struct {
 
 func (x *EncodingReport) Reset() {
 	*x = EncodingReport{}
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12237,7 +12437,7 @@ func (x *EncodingReport) String() string {
 func (*EncodingReport) ProtoMessage() {}
 
 func (x *EncodingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12250,7 +12450,7 @@ func (x *EncodingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodingReport.ProtoReflect.Descriptor instead.
 func (*EncodingReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{101}
+	return file_ompb_om_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *EncodingReport) GetDefaultScheme() string {
@@ -12355,7 +12555,7 @@ type Shortfall struct {
 
 func (x *Shortfall) Reset() {
 	*x = Shortfall{}
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12367,7 +12567,7 @@ func (x *Shortfall) String() string {
 func (*Shortfall) ProtoMessage() {}
 
 func (x *Shortfall) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12380,7 +12580,7 @@ func (x *Shortfall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortfall.ProtoReflect.Descriptor instead.
 func (*Shortfall) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{102}
+	return file_ompb_om_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Shortfall) GetNode() string {
@@ -12409,7 +12609,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12421,7 +12621,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12434,7 +12634,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{103}
+	return file_ompb_om_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Stored) GetContainers() uint64 {
@@ -12472,7 +12672,7 @@ type ListMissingObjects struct {
 
 func (x *ListMissingObjects) Reset() {
 	*x = ListMissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12484,7 +12684,7 @@ func (x *ListMissingObjects) String() string {
 func (*ListMissingObjects) ProtoMessage() {}
 
 func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12497,7 +12697,7 @@ func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMissingObjects.ProtoReflect.Descriptor instead.
 func (*ListMissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{104}
+	return file_ompb_om_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListMissingObjects) GetAfter() []byte {
@@ -12531,7 +12731,7 @@ type MissingObjects struct {
 
 func (x *MissingObjects) Reset() {
 	*x = MissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12543,7 +12743,7 @@ func (x *MissingObjects) String() string {
 func (*MissingObjects) ProtoMessage() {}
 
 func (x *MissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12556,7 +12756,7 @@ func (x *MissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObjects.ProtoReflect.Descriptor instead.
 func (*MissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{105}
+	return file_ompb_om_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *MissingObjects) GetObjects() []*MissingObject {
@@ -12591,7 +12791,7 @@ type MissingObject struct {
 
 func (x *MissingObject) Reset() {
 	*x = MissingObject{}
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12603,7 +12803,7 @@ func (x *MissingObject) String() string {
 func (*MissingObject) ProtoMessage() {}
 
 func (x *MissingObject) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12616,7 +12816,7 @@ func (x *MissingObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObject.ProtoReflect.Descriptor instead.
 func (*MissingObject) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{106}
+	return file_ompb_om_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *MissingObject) GetVolume() string {
@@ -12691,7 +12891,7 @@ type SampleIDs struct {
 
 func (x *SampleIDs) Reset() {
 	*x = SampleIDs{}
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12703,7 +12903,7 @@ func (x *SampleIDs) String() string {
 func (*SampleIDs) ProtoMessage() {}
 
 func (x *SampleIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12716,7 +12916,7 @@ func (x *SampleIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleIDs.ProtoReflect.Descriptor instead.
 func (*SampleIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{107}
+	return file_ompb_om_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *SampleIDs) GetIds() []uint64 {
@@ -12741,7 +12941,7 @@ type Balancer struct {
 
 func (x *Balancer) Reset() {
 	*x = Balancer{}
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12753,7 +12953,7 @@ func (x *Balancer) String() string {
 func (*Balancer) ProtoMessage() {}
 
 func (x *Balancer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12766,7 +12966,7 @@ func (x *Balancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
 func (*Balancer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{108}
+	return file_ompb_om_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Balancer) GetRunning() bool {
@@ -12828,7 +13028,7 @@ type ControlReplication struct {
 
 func (x *ControlReplication) Reset() {
 	*x = ControlReplication{}
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12840,7 +13040,7 @@ func (x *ControlReplication) String() string {
 func (*ControlReplication) ProtoMessage() {}
 
 func (x *ControlReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12853,7 +13053,7 @@ func (x *ControlReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlReplication.ProtoReflect.Descriptor instead.
 func (*ControlReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{109}
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ControlReplication) GetAction() ControlReplication_Action {
@@ -12880,7 +13080,7 @@ type ListContainers struct {
 
 func (x *ListContainers) Reset() {
 	*x = ListContainers{}
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12892,7 +13092,7 @@ func (x *ListContainers) String() string {
 func (*ListContainers) ProtoMessage() {}
 
 func (x *ListContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12905,7 +13105,7 @@ func (x *ListContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainers.ProtoReflect.Descriptor instead.
 func (*ListContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{110}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListContainers) GetAfter() uint64 {
@@ -12932,7 +13132,7 @@ type ContainerList struct {
 
 func (x *ContainerList) Reset() {
 	*x = ContainerList{}
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12944,7 +13144,7 @@ func (x *ContainerList) String() string {
 func (*ContainerList) ProtoMessage() {}
 
 func (x *ContainerList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12957,7 +13157,7 @@ func (x *ContainerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerList.ProtoReflect.Descriptor instead.
 func (*ContainerList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{111}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ContainerList) GetContainers() []*ContainerInfo {
@@ -12998,7 +13198,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13010,7 +13210,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13023,7 +13223,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *NodeInfo) GetNode() *commonpb.Node {
@@ -13131,7 +13331,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13143,7 +13343,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13156,7 +13356,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *NodeDisk) GetPath() string {
@@ -13209,7 +13409,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13221,7 +13421,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13234,7 +13434,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 type NodeList struct {
@@ -13246,7 +13446,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13258,7 +13458,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13271,7 +13471,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *NodeList) GetNodes() []*NodeInfo {
@@ -13294,7 +13494,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13306,7 +13506,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13319,7 +13519,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *GetStatus) GetRoomFor() *ReplicationConfig {
@@ -13369,7 +13569,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13381,7 +13581,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13394,7 +13594,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ClusterStatus) GetSafety() *Safety {
@@ -13587,7 +13787,7 @@ type SpaceUse struct {
 
 func (x *SpaceUse) Reset() {
 	*x = SpaceUse{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13599,7 +13799,7 @@ func (x *SpaceUse) String() string {
 func (*SpaceUse) ProtoMessage() {}
 
 func (x *SpaceUse) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13612,7 +13812,7 @@ func (x *SpaceUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceUse.ProtoReflect.Descriptor instead.
 func (*SpaceUse) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SpaceUse) GetObjects() uint64 {
@@ -13671,7 +13871,7 @@ type BucketSpace struct {
 
 func (x *BucketSpace) Reset() {
 	*x = BucketSpace{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13683,7 +13883,7 @@ func (x *BucketSpace) String() string {
 func (*BucketSpace) ProtoMessage() {}
 
 func (x *BucketSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13696,7 +13896,7 @@ func (x *BucketSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSpace.ProtoReflect.Descriptor instead.
 func (*BucketSpace) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *BucketSpace) GetPath() string {
@@ -13746,7 +13946,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13758,7 +13958,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13771,7 +13971,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Note) GetKind() string {
@@ -13812,7 +14012,7 @@ type StoreDisk struct {
 
 func (x *StoreDisk) Reset() {
 	*x = StoreDisk{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13824,7 +14024,7 @@ func (x *StoreDisk) String() string {
 func (*StoreDisk) ProtoMessage() {}
 
 func (x *StoreDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13837,7 +14037,7 @@ func (x *StoreDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreDisk.ProtoReflect.Descriptor instead.
 func (*StoreDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *StoreDisk) GetPath() string {
@@ -13908,7 +14108,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13920,7 +14120,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13933,7 +14133,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ChangeDisks) GetAdd() string {
@@ -13967,7 +14167,7 @@ type SpaceSample struct {
 
 func (x *SpaceSample) Reset() {
 	*x = SpaceSample{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13979,7 +14179,7 @@ func (x *SpaceSample) String() string {
 func (*SpaceSample) ProtoMessage() {}
 
 func (x *SpaceSample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13992,7 +14192,7 @@ func (x *SpaceSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceSample.ProtoReflect.Descriptor instead.
 func (*SpaceSample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *SpaceSample) GetTimeNs() int64 {
@@ -14027,7 +14227,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14039,7 +14239,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14052,7 +14252,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -14139,7 +14339,7 @@ type ReportProblems struct {
 
 func (x *ReportProblems) Reset() {
 	*x = ReportProblems{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14151,7 +14351,7 @@ func (x *ReportProblems) String() string {
 func (*ReportProblems) ProtoMessage() {}
 
 func (x *ReportProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14164,7 +14364,7 @@ func (x *ReportProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblems.ProtoReflect.Descriptor instead.
 func (*ReportProblems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ReportProblems) GetSource() string {
@@ -14199,7 +14399,7 @@ type GetGroup struct {
 
 func (x *GetGroup) Reset() {
 	*x = GetGroup{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14211,7 +14411,7 @@ func (x *GetGroup) String() string {
 func (*GetGroup) ProtoMessage() {}
 
 func (x *GetGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14224,7 +14424,7 @@ func (x *GetGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroup.ProtoReflect.Descriptor instead.
 func (*GetGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *GetGroup) GetScrub() bool {
@@ -14272,7 +14472,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14284,7 +14484,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14297,7 +14497,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *GroupInfo) GetId() string {
@@ -14502,7 +14702,7 @@ type RowSum struct {
 
 func (x *RowSum) Reset() {
 	*x = RowSum{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14514,7 +14714,7 @@ func (x *RowSum) String() string {
 func (*RowSum) ProtoMessage() {}
 
 func (x *RowSum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14527,7 +14727,7 @@ func (x *RowSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowSum.ProtoReflect.Descriptor instead.
 func (*RowSum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RowSum) GetIndex() uint64 {
@@ -14574,7 +14774,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14586,7 +14786,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14599,7 +14799,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -14650,7 +14850,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14662,7 +14862,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14675,7 +14875,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -14714,7 +14914,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14726,7 +14926,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14739,7 +14939,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 type RoleList struct {
@@ -14755,7 +14955,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14767,7 +14967,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14780,7 +14980,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -14832,7 +15032,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14844,7 +15044,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14857,7 +15057,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Role) GetId() string {
@@ -14931,7 +15131,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14943,7 +15143,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14956,7 +15156,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *GetBackup) GetId() string {
@@ -15048,7 +15248,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15060,7 +15260,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15073,7 +15273,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *BackupPart) GetId() string {
@@ -15118,7 +15318,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15130,7 +15330,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15143,7 +15343,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -15164,7 +15364,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15176,7 +15376,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15189,7 +15389,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -15217,7 +15417,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15229,7 +15429,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15242,7 +15442,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -15277,7 +15477,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15289,7 +15489,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15302,7 +15502,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -15336,7 +15536,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15348,7 +15548,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15361,7 +15561,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -15389,7 +15589,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15401,7 +15601,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15414,7 +15614,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -15437,7 +15637,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15449,7 +15649,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15462,7 +15662,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -15510,7 +15710,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15522,7 +15722,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15535,7 +15735,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -15561,7 +15761,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15573,7 +15773,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15586,7 +15786,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -15609,7 +15809,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15621,7 +15821,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15634,7 +15834,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -15672,7 +15872,7 @@ type SetContainerShards struct {
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15684,7 +15884,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15697,7 +15897,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -15740,7 +15940,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15752,7 +15952,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15765,7 +15965,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -15799,7 +15999,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15811,7 +16011,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15824,7 +16024,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -15844,7 +16044,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15856,7 +16056,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15869,7 +16069,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -15889,7 +16089,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15901,7 +16101,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15914,7 +16114,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -15935,7 +16135,7 @@ type SetMissingBlocks struct {
 
 func (x *SetMissingBlocks) Reset() {
 	*x = SetMissingBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15947,7 +16147,7 @@ func (x *SetMissingBlocks) String() string {
 func (*SetMissingBlocks) ProtoMessage() {}
 
 func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15960,7 +16160,7 @@ func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMissingBlocks.ProtoReflect.Descriptor instead.
 func (*SetMissingBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SetMissingBlocks) GetContainer() uint64 {
@@ -15989,7 +16189,7 @@ type SetBadBlocks struct {
 
 func (x *SetBadBlocks) Reset() {
 	*x = SetBadBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16001,7 +16201,7 @@ func (x *SetBadBlocks) String() string {
 func (*SetBadBlocks) ProtoMessage() {}
 
 func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16014,7 +16214,7 @@ func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBadBlocks.ProtoReflect.Descriptor instead.
 func (*SetBadBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SetBadBlocks) GetContainer() uint64 {
@@ -16048,7 +16248,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16060,7 +16260,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16073,7 +16273,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -16095,7 +16295,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16107,7 +16307,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16120,7 +16320,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -16165,7 +16365,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16177,7 +16377,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16190,7 +16390,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -16237,7 +16437,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16249,7 +16449,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16262,7 +16462,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -16281,7 +16481,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16293,7 +16493,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16306,7 +16506,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -16326,7 +16526,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16338,7 +16538,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16351,7 +16551,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -16378,7 +16578,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16390,7 +16590,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16403,7 +16603,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -16432,7 +16632,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16444,7 +16644,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16457,7 +16657,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *UserInfo) GetName() string {
@@ -16546,7 +16746,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16558,7 +16758,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16571,7 +16771,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *SetUser) GetName() string {
@@ -16632,7 +16832,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16644,7 +16844,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16657,7 +16857,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -16679,7 +16879,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16691,7 +16891,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16704,7 +16904,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *FindUser) GetName() string {
@@ -16739,7 +16939,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16751,7 +16951,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16764,7 +16964,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -16798,7 +16998,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16810,7 +17010,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16823,7 +17023,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -16854,7 +17054,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16866,7 +17066,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16879,7 +17079,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *GetSecret) GetName() string {
@@ -16939,7 +17139,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16951,7 +17151,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16964,7 +17164,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -17008,7 +17208,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17020,7 +17220,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17033,7 +17233,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *AccessKey) GetId() string {
@@ -17084,7 +17284,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17096,7 +17296,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17109,7 +17309,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -17145,7 +17345,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17157,7 +17357,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17170,7 +17370,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -17203,7 +17403,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17215,7 +17415,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17228,7 +17428,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -17285,7 +17485,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17297,7 +17497,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17310,7 +17510,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -17344,7 +17544,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17356,7 +17556,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17369,7 +17569,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -17415,7 +17615,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17427,7 +17627,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17440,7 +17640,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -17593,7 +17793,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17605,7 +17805,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17618,7 +17818,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -17690,7 +17890,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17702,7 +17902,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17715,7 +17915,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -17748,7 +17948,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17760,7 +17960,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17773,7 +17973,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -17801,7 +18001,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17813,7 +18013,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17826,7 +18026,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -17911,7 +18111,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17923,7 +18123,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17936,7 +18136,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -18041,7 +18241,7 @@ type ListChangeSets struct {
 
 func (x *ListChangeSets) Reset() {
 	*x = ListChangeSets{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18053,7 +18253,7 @@ func (x *ListChangeSets) String() string {
 func (*ListChangeSets) ProtoMessage() {}
 
 func (x *ListChangeSets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18066,7 +18266,7 @@ func (x *ListChangeSets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangeSets.ProtoReflect.Descriptor instead.
 func (*ListChangeSets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ListChangeSets) GetRef() *BucketRef {
@@ -18138,7 +18338,7 @@ type ChangeSetList struct {
 
 func (x *ChangeSetList) Reset() {
 	*x = ChangeSetList{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18150,7 +18350,7 @@ func (x *ChangeSetList) String() string {
 func (*ChangeSetList) ProtoMessage() {}
 
 func (x *ChangeSetList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18163,7 +18363,7 @@ func (x *ChangeSetList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSetList.ProtoReflect.Descriptor instead.
 func (*ChangeSetList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ChangeSetList) GetChangeSets() []*ChangeSet {
@@ -18209,7 +18409,7 @@ type Series struct {
 
 func (x *Series) Reset() {
 	*x = Series{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18221,7 +18421,7 @@ func (x *Series) String() string {
 func (*Series) ProtoMessage() {}
 
 func (x *Series) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18234,7 +18434,7 @@ func (x *Series) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Series.ProtoReflect.Descriptor instead.
 func (*Series) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *Series) GetWhole() *ChangeSet {
@@ -18292,7 +18492,7 @@ type ChangeSet struct {
 
 func (x *ChangeSet) Reset() {
 	*x = ChangeSet{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18304,7 +18504,7 @@ func (x *ChangeSet) String() string {
 func (*ChangeSet) ProtoMessage() {}
 
 func (x *ChangeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18317,7 +18517,7 @@ func (x *ChangeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSet.ProtoReflect.Descriptor instead.
 func (*ChangeSet) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ChangeSet) GetUser() string {
@@ -18413,7 +18613,7 @@ type FindUndoScope struct {
 
 func (x *FindUndoScope) Reset() {
 	*x = FindUndoScope{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18425,7 +18625,7 @@ func (x *FindUndoScope) String() string {
 func (*FindUndoScope) ProtoMessage() {}
 
 func (x *FindUndoScope) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18438,7 +18638,7 @@ func (x *FindUndoScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUndoScope.ProtoReflect.Descriptor instead.
 func (*FindUndoScope) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *FindUndoScope) GetRef() *BucketRef {
@@ -18501,7 +18701,7 @@ type UndoScope struct {
 
 func (x *UndoScope) Reset() {
 	*x = UndoScope{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18513,7 +18713,7 @@ func (x *UndoScope) String() string {
 func (*UndoScope) ProtoMessage() {}
 
 func (x *UndoScope) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18526,7 +18726,7 @@ func (x *UndoScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoScope.ProtoReflect.Descriptor instead.
 func (*UndoScope) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *UndoScope) GetExists() bool {
@@ -18591,7 +18791,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18603,7 +18803,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18616,7 +18816,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -18750,7 +18950,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18762,7 +18962,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18775,7 +18975,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -18867,7 +19067,7 @@ type UndoWarning struct {
 
 func (x *UndoWarning) Reset() {
 	*x = UndoWarning{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18879,7 +19079,7 @@ func (x *UndoWarning) String() string {
 func (*UndoWarning) ProtoMessage() {}
 
 func (x *UndoWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18892,7 +19092,7 @@ func (x *UndoWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoWarning.ProtoReflect.Descriptor instead.
 func (*UndoWarning) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *UndoWarning) GetKind() string {
@@ -18931,7 +19131,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18943,7 +19143,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18956,7 +19156,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -19030,7 +19230,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19042,7 +19242,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19055,7 +19255,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -19161,7 +19361,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19173,7 +19373,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19186,7 +19386,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -19239,7 +19439,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19251,7 +19451,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19264,7 +19464,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -19306,7 +19506,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19318,7 +19518,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19331,7 +19531,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -19393,7 +19593,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19405,7 +19605,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19418,7 +19618,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -19493,7 +19693,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19505,7 +19705,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19518,7 +19718,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -19571,7 +19771,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19583,7 +19783,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19596,7 +19796,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -19637,7 +19837,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19649,7 +19849,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19662,7 +19862,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -19714,7 +19914,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19726,7 +19926,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19739,7 +19939,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -19783,7 +19983,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19795,7 +19995,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19808,7 +20008,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -19852,7 +20052,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19864,7 +20064,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19877,7 +20077,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -19922,7 +20122,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19934,7 +20134,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19947,7 +20147,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -19987,7 +20187,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19999,7 +20199,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20012,7 +20212,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -20041,7 +20241,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20053,7 +20253,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20066,7 +20266,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -20159,7 +20359,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20171,7 +20371,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20184,7 +20384,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -20218,7 +20418,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20230,7 +20430,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20243,7 +20443,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -20305,7 +20505,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20317,7 +20517,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20330,7 +20530,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -20358,7 +20558,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20370,7 +20570,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20383,7 +20583,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -20419,7 +20619,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20431,7 +20631,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20444,7 +20644,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{208}
+	return file_ompb_om_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -20500,7 +20700,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20512,7 +20712,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20525,7 +20725,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -20555,7 +20755,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20567,7 +20767,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20580,7 +20780,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{210}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -20629,7 +20829,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20641,7 +20841,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20654,7 +20854,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{211}
+	return file_ompb_om_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -20683,7 +20883,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20695,7 +20895,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20708,7 +20908,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212}
+	return file_ompb_om_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -20778,7 +20978,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20790,7 +20990,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20803,7 +21003,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -20834,7 +21034,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20846,7 +21046,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20859,7 +21059,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{214}
+	return file_ompb_om_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *Author) GetUser() string {
@@ -20913,7 +21113,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20925,7 +21125,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20938,7 +21138,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{215}
+	return file_ompb_om_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -21025,7 +21225,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21037,7 +21237,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21050,7 +21250,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216}
+	return file_ompb_om_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -21101,7 +21301,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21113,7 +21313,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21126,7 +21326,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{217}
+	return file_ompb_om_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -21207,7 +21407,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21219,7 +21419,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21232,7 +21432,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{218}
+	return file_ompb_om_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -21297,7 +21497,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21309,7 +21509,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21322,7 +21522,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{219}
+	return file_ompb_om_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -21371,7 +21571,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21383,7 +21583,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21396,7 +21596,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{220}
+	return file_ompb_om_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -21467,7 +21667,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21479,7 +21679,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21492,7 +21692,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{221}
+	return file_ompb_om_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -21535,7 +21735,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21547,7 +21747,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21560,7 +21760,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{222}
+	return file_ompb_om_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -21591,7 +21791,7 @@ type IAMChange struct {
 
 func (x *IAMChange) Reset() {
 	*x = IAMChange{}
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21603,7 +21803,7 @@ func (x *IAMChange) String() string {
 func (*IAMChange) ProtoMessage() {}
 
 func (x *IAMChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21616,7 +21816,7 @@ func (x *IAMChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMChange.ProtoReflect.Descriptor instead.
 func (*IAMChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{223}
+	return file_ompb_om_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *IAMChange) GetBefore() *IAMDocument {
@@ -21665,7 +21865,7 @@ type ListIAMChanges struct {
 
 func (x *ListIAMChanges) Reset() {
 	*x = ListIAMChanges{}
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21677,7 +21877,7 @@ func (x *ListIAMChanges) String() string {
 func (*ListIAMChanges) ProtoMessage() {}
 
 func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21690,7 +21890,7 @@ func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIAMChanges.ProtoReflect.Descriptor instead.
 func (*ListIAMChanges) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{224}
+	return file_ompb_om_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *ListIAMChanges) GetSinceNs() int64 {
@@ -21718,7 +21918,7 @@ type IAMHistory struct {
 
 func (x *IAMHistory) Reset() {
 	*x = IAMHistory{}
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21730,7 +21930,7 @@ func (x *IAMHistory) String() string {
 func (*IAMHistory) ProtoMessage() {}
 
 func (x *IAMHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21743,7 +21943,7 @@ func (x *IAMHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHistory.ProtoReflect.Descriptor instead.
 func (*IAMHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{225}
+	return file_ompb_om_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *IAMHistory) GetChanges() []*SettingChange {
@@ -21778,7 +21978,7 @@ type Labels struct {
 
 func (x *Labels) Reset() {
 	*x = Labels{}
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21790,7 +21990,7 @@ func (x *Labels) String() string {
 func (*Labels) ProtoMessage() {}
 
 func (x *Labels) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21803,7 +22003,7 @@ func (x *Labels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Labels.ProtoReflect.Descriptor instead.
 func (*Labels) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{226}
+	return file_ompb_om_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *Labels) GetAcl() *ACL {
@@ -21832,7 +22032,7 @@ type LabelChange struct {
 
 func (x *LabelChange) Reset() {
 	*x = LabelChange{}
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21844,7 +22044,7 @@ func (x *LabelChange) String() string {
 func (*LabelChange) ProtoMessage() {}
 
 func (x *LabelChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21857,7 +22057,7 @@ func (x *LabelChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelChange.ProtoReflect.Descriptor instead.
 func (*LabelChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{227}
+	return file_ompb_om_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *LabelChange) GetBy() []*Author {
@@ -21894,7 +22094,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21906,7 +22106,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21919,7 +22119,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{228}
+	return file_ompb_om_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *Suspect) GetAccessKey() string {
@@ -21967,7 +22167,7 @@ type ListOpenings struct {
 
 func (x *ListOpenings) Reset() {
 	*x = ListOpenings{}
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21979,7 +22179,7 @@ func (x *ListOpenings) String() string {
 func (*ListOpenings) ProtoMessage() {}
 
 func (x *ListOpenings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21992,7 +22192,7 @@ func (x *ListOpenings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenings.ProtoReflect.Descriptor instead.
 func (*ListOpenings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{229}
+	return file_ompb_om_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *ListOpenings) GetRef() *BucketRef {
@@ -22062,7 +22262,7 @@ type Openings struct {
 
 func (x *Openings) Reset() {
 	*x = Openings{}
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22074,7 +22274,7 @@ func (x *Openings) String() string {
 func (*Openings) ProtoMessage() {}
 
 func (x *Openings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22087,7 +22287,7 @@ func (x *Openings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Openings.ProtoReflect.Descriptor instead.
 func (*Openings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{230}
+	return file_ompb_om_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *Openings) GetCreated() bool {
@@ -22172,7 +22372,7 @@ type ChangedValue struct {
 
 func (x *ChangedValue) Reset() {
 	*x = ChangedValue{}
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22184,7 +22384,7 @@ func (x *ChangedValue) String() string {
 func (*ChangedValue) ProtoMessage() {}
 
 func (x *ChangedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22197,7 +22397,7 @@ func (x *ChangedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedValue.ProtoReflect.Descriptor instead.
 func (*ChangedValue) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{231}
+	return file_ompb_om_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ChangedValue) GetEarlier() string {
@@ -22234,7 +22434,7 @@ type OpenSetting struct {
 
 func (x *OpenSetting) Reset() {
 	*x = OpenSetting{}
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22246,7 +22446,7 @@ func (x *OpenSetting) String() string {
 func (*OpenSetting) ProtoMessage() {}
 
 func (x *OpenSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22259,7 +22459,7 @@ func (x *OpenSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSetting.ProtoReflect.Descriptor instead.
 func (*OpenSetting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{232}
+	return file_ompb_om_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *OpenSetting) GetName() string {
@@ -22311,7 +22511,7 @@ type OpenVersion struct {
 
 func (x *OpenVersion) Reset() {
 	*x = OpenVersion{}
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22323,7 +22523,7 @@ func (x *OpenVersion) String() string {
 func (*OpenVersion) ProtoMessage() {}
 
 func (x *OpenVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22336,7 +22536,7 @@ func (x *OpenVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVersion.ProtoReflect.Descriptor instead.
 func (*OpenVersion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{233}
+	return file_ompb_om_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *OpenVersion) GetKey() string {
@@ -22385,7 +22585,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22397,7 +22597,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22410,7 +22610,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{234}
+	return file_ompb_om_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -22441,7 +22641,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22453,7 +22653,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22466,7 +22666,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{235}
+	return file_ompb_om_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -22536,7 +22736,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22548,7 +22748,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22561,7 +22761,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{236}
+	return file_ompb_om_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -22776,7 +22976,7 @@ type Routine struct {
 
 func (x *Routine) Reset() {
 	*x = Routine{}
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22788,7 +22988,7 @@ func (x *Routine) String() string {
 func (*Routine) ProtoMessage() {}
 
 func (x *Routine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22801,7 +23001,7 @@ func (x *Routine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routine.ProtoReflect.Descriptor instead.
 func (*Routine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{237}
+	return file_ompb_om_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *Routine) GetUser() string {
@@ -22857,7 +23057,7 @@ type NoteRoutine struct {
 
 func (x *NoteRoutine) Reset() {
 	*x = NoteRoutine{}
-	mi := &file_ompb_om_proto_msgTypes[238]
+	mi := &file_ompb_om_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22869,7 +23069,7 @@ func (x *NoteRoutine) String() string {
 func (*NoteRoutine) ProtoMessage() {}
 
 func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[238]
+	mi := &file_ompb_om_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22882,7 +23082,7 @@ func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteRoutine.ProtoReflect.Descriptor instead.
 func (*NoteRoutine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{238}
+	return file_ompb_om_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *NoteRoutine) GetBucketId() uint64 {
@@ -22921,7 +23121,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[239]
+	mi := &file_ompb_om_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22933,7 +23133,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[239]
+	mi := &file_ompb_om_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22946,7 +23146,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{239}
+	return file_ompb_om_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *Removal) GetKey() string {
@@ -23049,7 +23249,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[240]
+	mi := &file_ompb_om_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23061,7 +23261,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[240]
+	mi := &file_ompb_om_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23074,7 +23274,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{240}
+	return file_ompb_om_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -23136,7 +23336,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[242]
+	mi := &file_ompb_om_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23148,7 +23348,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[242]
+	mi := &file_ompb_om_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23178,6 +23378,66 @@ func (x *ChangeTargets_Rules) GetRules() []*ReplicationRule {
 	return nil
 }
 
+type HandOverObjects_Row struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Table         uint32                 `protobuf:"varint,1,opt,name=table,proto3" json:"table,omitempty"` // as in DataKeyPosition
+	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandOverObjects_Row) Reset() {
+	*x = HandOverObjects_Row{}
+	mi := &file_ompb_om_proto_msgTypes[251]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOverObjects_Row) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOverObjects_Row) ProtoMessage() {}
+
+func (x *HandOverObjects_Row) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[251]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOverObjects_Row.ProtoReflect.Descriptor instead.
+func (*HandOverObjects_Row) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{50, 0}
+}
+
+func (x *HandOverObjects_Row) GetTable() uint32 {
+	if x != nil {
+		return x.Table
+	}
+	return 0
+}
+
+func (x *HandOverObjects_Row) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *HandOverObjects_Row) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type SettingsUndo_Step struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Setting       string                 `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"`
@@ -23191,7 +23451,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[259]
+	mi := &file_ompb_om_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23203,7 +23463,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[259]
+	mi := &file_ompb_om_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23216,7 +23476,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{218, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{221, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -23264,7 +23524,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[260]
+	mi := &file_ompb_om_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23276,7 +23536,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[260]
+	mi := &file_ompb_om_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23289,7 +23549,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{218, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{221, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -23319,7 +23579,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[261]
+	mi := &file_ompb_om_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23331,7 +23591,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[261]
+	mi := &file_ompb_om_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23344,7 +23604,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{221, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{224, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -23395,7 +23655,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[262]
+	mi := &file_ompb_om_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23407,7 +23667,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[262]
+	mi := &file_ompb_om_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23420,7 +23680,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{222, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{225, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -23493,7 +23753,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\x1a\x0fompb/work.proto\"\xf4J\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\x1a\x0fompb/work.proto\"\xa7L\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -23518,7 +23778,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"replicated\x18\xda\x04 \x01(\bR\n" +
 	"replicated\x124\n" +
-	"\bpremises\x18\x80\x0f \x03(\v2\x11.ozone.om.PremiseB\x04\x88\xb5\x18\x04R\bpremises\x12G\n" +
+	"\bpremises\x18\x80\x0f \x03(\v2\x11.ozone.om.PremiseB\x04\x88\xb5\x18\x04R\bpremises\x12\x19\n" +
+	"\x04seed\x18\x8a\x0f \x01(\fB\x04\x88\xb5\x18\x06R\x04seed\x12G\n" +
 	"\rcreate_volume\x18\n" +
 	" \x01(\v2\x16.ozone.om.CreateVolumeB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\fcreateVolume\x12E\n" +
 	"\rdelete_volume\x18\v \x01(\v2\x16.ozone.om.DeleteVolumeB\x06\x82\xb5\x18\x02\b\x02H\x00R\fdeleteVolume\x12<\n" +
@@ -23554,7 +23815,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\rlist_versions\x18% \x01(\v2\x16.ozone.om.ListVersionsB\x06\x82\xb5\x18\x02\b\x01H\x00R\flistVersions\x12?\n" +
 	"\vset_key_acl\x18& \x01(\v2\x13.ozone.om.SetKeyACLB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\tsetKeyAcl\x12B\n" +
 	"\fset_key_lock\x18' \x01(\v2\x14.ozone.om.SetKeyLockB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\n" +
-	"setKeyLock\x12G\n" +
+	"setKeyLock\x12T\n" +
+	"\x11hand_over_objects\x18\x8b\x0f \x01(\v2\x19.ozone.om.HandOverObjectsB\n" +
+	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x06H\x00R\x0fhandOverObjects\x12@\n" +
+	"\vlist_seeded\x18\x8c\x0f \x01(\v2\x14.ozone.om.ListSeededB\x06\x82\xb5\x18\x02\b\x01H\x00R\n" +
+	"listSeeded\x12G\n" +
 	"\rcreate_upload\x18( \x01(\v2\x16.ozone.om.CreateUploadB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\fcreateUpload\x12A\n" +
 	"\vcommit_part\x18) \x01(\v2\x14.ozone.om.CommitPartB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\n" +
 	"commitPart\x12<\n" +
@@ -23692,7 +23957,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xbd\x17\n" +
+	"\x05LOCAL\x10\x05\"\xee\x17\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12#\n" +
 	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\x12\x1f\n" +
@@ -23760,7 +24025,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\viam_history\x18\xca\f \x01(\v2\x14.ozone.om.IAMHistoryH\x00R\n" +
 	"iamHistory\x121\n" +
 	"\bopenings\x18\xcb\f \x01(\v2\x12.ozone.om.OpeningsH\x00R\bopenings\x12.\n" +
-	"\x05check\x18\xbc\x05 \x01(\v2\x15.ozone.om.CheckReportH\x00R\x05checkB\b\n" +
+	"\x05check\x18\xbc\x05 \x01(\v2\x15.ozone.om.CheckReportH\x00R\x05check\x12/\n" +
+	"\x06seeded\x18\x8c\x0f \x01(\v2\x14.ozone.om.SeededListH\x00R\x06seededB\b\n" +
 	"\x06result\"<\n" +
 	"\fCreateVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
@@ -24174,7 +24440,20 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"version_id\x18\xab\x01 \x01(\tR\tversionId\x12'\n" +
 	"\fwrite_offset\x18\xac\x01 \x01(\x04H\x00R\vwriteOffset\x88\x01\x01B\x0f\n" +
-	"\r_write_offset\"\xd2\x01\n" +
+	"\r_write_offset\"\"\n" +
+	"\n" +
+	"ListSeeded\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\fR\x05after\"D\n" +
+	"\n" +
+	"SeededList\x12\x18\n" +
+	"\adigests\x18\x01 \x03(\fR\adigests\x12\x1c\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\"\x89\x01\n" +
+	"\x0fHandOverObjects\x121\n" +
+	"\x04rows\x18\x01 \x03(\v2\x1d.ozone.om.HandOverObjects.RowR\x04rows\x1aC\n" +
+	"\x03Row\x12\x14\n" +
+	"\x05table\x18\x01 \x01(\rR\x05table\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\"\xd2\x01\n" +
 	"\x06GetKey\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12%\n" +
@@ -25702,7 +25981,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 264)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 268)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -25757,261 +26036,265 @@ var file_ompb_om_proto_goTypes = []any{
 	(*Encryption)(nil),                // 50: ozone.om.Encryption
 	(*Condition)(nil),                 // 51: ozone.om.Condition
 	(*CommitKey)(nil),                 // 52: ozone.om.CommitKey
-	(*GetKey)(nil),                    // 53: ozone.om.GetKey
-	(*KeyResult)(nil),                 // 54: ozone.om.KeyResult
-	(*Replicas)(nil),                  // 55: ozone.om.Replicas
-	(*Layout)(nil),                    // 56: ozone.om.Layout
-	(*GetLayoutBlocks)(nil),           // 57: ozone.om.GetLayoutBlocks
-	(*LayoutRow)(nil),                 // 58: ozone.om.LayoutRow
-	(*BlockPage)(nil),                 // 59: ozone.om.BlockPage
-	(*GetLayoutParts)(nil),            // 60: ozone.om.GetLayoutParts
-	(*PartPage)(nil),                  // 61: ozone.om.PartPage
-	(*FreedLayout)(nil),               // 62: ozone.om.FreedLayout
-	(*ForgetLayouts)(nil),             // 63: ozone.om.ForgetLayouts
-	(*ListKeys)(nil),                  // 64: ozone.om.ListKeys
-	(*KeyList)(nil),                   // 65: ozone.om.KeyList
-	(*ListVersions)(nil),              // 66: ozone.om.ListVersions
-	(*VersionList)(nil),               // 67: ozone.om.VersionList
-	(*DeleteKeys)(nil),                // 68: ozone.om.DeleteKeys
-	(*KeyToDelete)(nil),               // 69: ozone.om.KeyToDelete
-	(*DeleteResults)(nil),             // 70: ozone.om.DeleteResults
-	(*DeleteResult)(nil),              // 71: ozone.om.DeleteResult
-	(*CopyKey)(nil),                   // 72: ozone.om.CopyKey
-	(*RenameKey)(nil),                 // 73: ozone.om.RenameKey
-	(*SetKeyTags)(nil),                // 74: ozone.om.SetKeyTags
-	(*SetKeyACL)(nil),                 // 75: ozone.om.SetKeyACL
-	(*SetKeyLock)(nil),                // 76: ozone.om.SetKeyLock
-	(*CreateUpload)(nil),              // 77: ozone.om.CreateUpload
-	(*UploadInfo)(nil),                // 78: ozone.om.UploadInfo
-	(*GetUpload)(nil),                 // 79: ozone.om.GetUpload
-	(*CommitPart)(nil),                // 80: ozone.om.CommitPart
-	(*PartInfo)(nil),                  // 81: ozone.om.PartInfo
-	(*ListParts)(nil),                 // 82: ozone.om.ListParts
-	(*PartList)(nil),                  // 83: ozone.om.PartList
-	(*GetUploadPart)(nil),             // 84: ozone.om.GetUploadPart
-	(*CompleteUpload)(nil),            // 85: ozone.om.CompleteUpload
-	(*AbortUpload)(nil),               // 86: ozone.om.AbortUpload
-	(*ListUploads)(nil),               // 87: ozone.om.ListUploads
-	(*UploadList)(nil),                // 88: ozone.om.UploadList
-	(*AllocateBlocks)(nil),            // 89: ozone.om.AllocateBlocks
-	(*BlockLeases)(nil),               // 90: ozone.om.BlockLeases
-	(*BlockLease)(nil),                // 91: ozone.om.BlockLease
-	(*ReportBadReplica)(nil),          // 92: ozone.om.ReportBadReplica
-	(*KeepBlocks)(nil),                // 93: ozone.om.KeepBlocks
-	(*ReleaseBlocks)(nil),             // 94: ozone.om.ReleaseBlocks
-	(*ContainerInfo)(nil),             // 95: ozone.om.ContainerInfo
-	(*ReplicaInfo)(nil),               // 96: ozone.om.ReplicaInfo
-	(*GetContainer)(nil),              // 97: ozone.om.GetContainer
-	(*CloseContainerNow)(nil),         // 98: ozone.om.CloseContainerNow
-	(*ListContainerBlocks)(nil),       // 99: ozone.om.ListContainerBlocks
-	(*ContainerBlocks)(nil),           // 100: ozone.om.ContainerBlocks
-	(*ContainerBlock)(nil),            // 101: ozone.om.ContainerBlock
-	(*GetReplication)(nil),            // 102: ozone.om.GetReplication
-	(*Plan)(nil),                      // 103: ozone.om.Plan
-	(*PlannedStep)(nil),               // 104: ozone.om.PlannedStep
-	(*ReplicationReport)(nil),         // 105: ozone.om.ReplicationReport
-	(*EncodingReport)(nil),            // 106: ozone.om.EncodingReport
-	(*Shortfall)(nil),                 // 107: ozone.om.Shortfall
-	(*Stored)(nil),                    // 108: ozone.om.Stored
-	(*ListMissingObjects)(nil),        // 109: ozone.om.ListMissingObjects
-	(*MissingObjects)(nil),            // 110: ozone.om.MissingObjects
-	(*MissingObject)(nil),             // 111: ozone.om.MissingObject
-	(*SampleIDs)(nil),                 // 112: ozone.om.SampleIDs
-	(*Balancer)(nil),                  // 113: ozone.om.Balancer
-	(*ControlReplication)(nil),        // 114: ozone.om.ControlReplication
-	(*ListContainers)(nil),            // 115: ozone.om.ListContainers
-	(*ContainerList)(nil),             // 116: ozone.om.ContainerList
-	(*NodeInfo)(nil),                  // 117: ozone.om.NodeInfo
-	(*NodeDisk)(nil),                  // 118: ozone.om.NodeDisk
-	(*ListNodes)(nil),                 // 119: ozone.om.ListNodes
-	(*NodeList)(nil),                  // 120: ozone.om.NodeList
-	(*GetStatus)(nil),                 // 121: ozone.om.GetStatus
-	(*ClusterStatus)(nil),             // 122: ozone.om.ClusterStatus
-	(*SpaceUse)(nil),                  // 123: ozone.om.SpaceUse
-	(*BucketSpace)(nil),               // 124: ozone.om.BucketSpace
-	(*Note)(nil),                      // 125: ozone.om.Note
-	(*StoreDisk)(nil),                 // 126: ozone.om.StoreDisk
-	(*ChangeDisks)(nil),               // 127: ozone.om.ChangeDisks
-	(*SpaceSample)(nil),               // 128: ozone.om.SpaceSample
-	(*Problem)(nil),                   // 129: ozone.om.Problem
-	(*ReportProblems)(nil),            // 130: ozone.om.ReportProblems
-	(*GetGroup)(nil),                  // 131: ozone.om.GetGroup
-	(*GroupInfo)(nil),                 // 132: ozone.om.GroupInfo
-	(*RowSum)(nil),                    // 133: ozone.om.RowSum
-	(*JoinGroup)(nil),                 // 134: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 135: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 136: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 137: ozone.om.RoleList
-	(*Role)(nil),                      // 138: ozone.om.Role
-	(*GetBackup)(nil),                 // 139: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 140: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 141: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 142: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 143: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 144: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 145: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 146: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 147: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 148: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 149: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 150: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 151: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 152: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 153: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 154: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 155: ozone.om.ForgetContainers
-	(*SetMissingBlocks)(nil),          // 156: ozone.om.SetMissingBlocks
-	(*SetBadBlocks)(nil),              // 157: ozone.om.SetBadBlocks
-	(*SetTokenKeys)(nil),              // 158: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 159: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 160: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 161: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 162: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 163: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 164: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 165: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 166: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 167: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 168: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 169: ozone.om.ListUsers
-	(*UserList)(nil),                  // 170: ozone.om.UserList
-	(*GetSecret)(nil),                 // 171: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 172: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 173: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 174: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 175: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 176: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 177: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 178: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 179: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 180: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 181: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 182: ozone.om.ForgetEvents
-	(*At)(nil),                        // 183: ozone.om.At
-	(*HistoryInfo)(nil),               // 184: ozone.om.HistoryInfo
-	(*ListChangeSets)(nil),            // 185: ozone.om.ListChangeSets
-	(*ChangeSetList)(nil),             // 186: ozone.om.ChangeSetList
-	(*Series)(nil),                    // 187: ozone.om.Series
-	(*ChangeSet)(nil),                 // 188: ozone.om.ChangeSet
-	(*FindUndoScope)(nil),             // 189: ozone.om.FindUndoScope
-	(*UndoScope)(nil),                 // 190: ozone.om.UndoScope
-	(*PlanUndo)(nil),                  // 191: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 192: ozone.om.UndoPlan
-	(*UndoWarning)(nil),               // 193: ozone.om.UndoWarning
-	(*UndoStep)(nil),                  // 194: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 195: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 196: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 197: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 198: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 199: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 200: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 201: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 202: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 203: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 204: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 205: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 206: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 207: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 208: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 209: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 210: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 211: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 212: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 213: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 214: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 215: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 216: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 217: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 218: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 219: ozone.om.Author
-	(*Setting)(nil),                   // 220: ozone.om.Setting
-	(*SettingChange)(nil),             // 221: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 222: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 223: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 224: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 225: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 226: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 227: ozone.om.ReplaceLocks
-	(*IAMChange)(nil),                 // 228: ozone.om.IAMChange
-	(*ListIAMChanges)(nil),            // 229: ozone.om.ListIAMChanges
-	(*IAMHistory)(nil),                // 230: ozone.om.IAMHistory
-	(*Labels)(nil),                    // 231: ozone.om.Labels
-	(*LabelChange)(nil),               // 232: ozone.om.LabelChange
-	(*Suspect)(nil),                   // 233: ozone.om.Suspect
-	(*ListOpenings)(nil),              // 234: ozone.om.ListOpenings
-	(*Openings)(nil),                  // 235: ozone.om.Openings
-	(*ChangedValue)(nil),              // 236: ozone.om.ChangedValue
-	(*OpenSetting)(nil),               // 237: ozone.om.OpenSetting
-	(*OpenVersion)(nil),               // 238: ozone.om.OpenVersion
-	(*CopyFork)(nil),                  // 239: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 240: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 241: ozone.om.BucketHistory
-	(*Routine)(nil),                   // 242: ozone.om.Routine
-	(*NoteRoutine)(nil),               // 243: ozone.om.NoteRoutine
-	(*Removal)(nil),                   // 244: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 245: ozone.om.BeforeAppend
-	nil,                               // 246: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 247: ozone.om.ChangeTargets.Rules
-	nil,                               // 248: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 249: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 250: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 251: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 252: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 253: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 254: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 255: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 256: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 257: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 258: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 259: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 260: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 261: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 262: ozone.om.EncodingReport.BySchemeEntry
-	nil,                               // 263: ozone.om.GroupInfo.JoinedEntry
-	(*SettingsUndo_Step)(nil),         // 264: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 265: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 266: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 267: ozone.om.ReplaceLocks.Version
-	nil,                               // 268: ozone.om.Labels.TagsEntry
-	(*ListUnsent)(nil),                // 269: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 270: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 271: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 272: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 273: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 274: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 275: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 276: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 277: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 278: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 279: ozone.om.Mend
-	(*ReplaceDataKeys)(nil),           // 280: ozone.om.ReplaceDataKeys
-	(*CountKeyUses)(nil),              // 281: ozone.om.CountKeyUses
-	(*RecordKeyUses)(nil),             // 282: ozone.om.RecordKeyUses
-	(*ResealSecrets)(nil),             // 283: ozone.om.ResealSecrets
-	(*ReplaceSecrets)(nil),            // 284: ozone.om.ReplaceSecrets
-	(*commonpb.Error)(nil),            // 285: ozone.common.Error
-	(*BackupState)(nil),               // 286: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 287: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 288: ozone.om.KeyTrial
-	(*KeyUses)(nil),                   // 289: ozone.om.KeyUses
-	(*ResealedSecrets)(nil),           // 290: ozone.om.ResealedSecrets
-	(*JobLease)(nil),                  // 291: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 292: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 293: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 294: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 295: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 296: ozone.common.Block
-	(*commonpb.Node)(nil),             // 297: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 298: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 299: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 300: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 301: ozone.om.Safety
-	(*Work)(nil),                      // 302: ozone.om.Work
-	(*JobStatus)(nil),                 // 303: ozone.om.JobStatus
-	(*Finding)(nil),                   // 304: ozone.om.Finding
-	(*Place)(nil),                     // 305: ozone.om.Place
-	(*ReplicationRule)(nil),           // 306: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 307: google.protobuf.FieldOptions
+	(*ListSeeded)(nil),                // 53: ozone.om.ListSeeded
+	(*SeededList)(nil),                // 54: ozone.om.SeededList
+	(*HandOverObjects)(nil),           // 55: ozone.om.HandOverObjects
+	(*GetKey)(nil),                    // 56: ozone.om.GetKey
+	(*KeyResult)(nil),                 // 57: ozone.om.KeyResult
+	(*Replicas)(nil),                  // 58: ozone.om.Replicas
+	(*Layout)(nil),                    // 59: ozone.om.Layout
+	(*GetLayoutBlocks)(nil),           // 60: ozone.om.GetLayoutBlocks
+	(*LayoutRow)(nil),                 // 61: ozone.om.LayoutRow
+	(*BlockPage)(nil),                 // 62: ozone.om.BlockPage
+	(*GetLayoutParts)(nil),            // 63: ozone.om.GetLayoutParts
+	(*PartPage)(nil),                  // 64: ozone.om.PartPage
+	(*FreedLayout)(nil),               // 65: ozone.om.FreedLayout
+	(*ForgetLayouts)(nil),             // 66: ozone.om.ForgetLayouts
+	(*ListKeys)(nil),                  // 67: ozone.om.ListKeys
+	(*KeyList)(nil),                   // 68: ozone.om.KeyList
+	(*ListVersions)(nil),              // 69: ozone.om.ListVersions
+	(*VersionList)(nil),               // 70: ozone.om.VersionList
+	(*DeleteKeys)(nil),                // 71: ozone.om.DeleteKeys
+	(*KeyToDelete)(nil),               // 72: ozone.om.KeyToDelete
+	(*DeleteResults)(nil),             // 73: ozone.om.DeleteResults
+	(*DeleteResult)(nil),              // 74: ozone.om.DeleteResult
+	(*CopyKey)(nil),                   // 75: ozone.om.CopyKey
+	(*RenameKey)(nil),                 // 76: ozone.om.RenameKey
+	(*SetKeyTags)(nil),                // 77: ozone.om.SetKeyTags
+	(*SetKeyACL)(nil),                 // 78: ozone.om.SetKeyACL
+	(*SetKeyLock)(nil),                // 79: ozone.om.SetKeyLock
+	(*CreateUpload)(nil),              // 80: ozone.om.CreateUpload
+	(*UploadInfo)(nil),                // 81: ozone.om.UploadInfo
+	(*GetUpload)(nil),                 // 82: ozone.om.GetUpload
+	(*CommitPart)(nil),                // 83: ozone.om.CommitPart
+	(*PartInfo)(nil),                  // 84: ozone.om.PartInfo
+	(*ListParts)(nil),                 // 85: ozone.om.ListParts
+	(*PartList)(nil),                  // 86: ozone.om.PartList
+	(*GetUploadPart)(nil),             // 87: ozone.om.GetUploadPart
+	(*CompleteUpload)(nil),            // 88: ozone.om.CompleteUpload
+	(*AbortUpload)(nil),               // 89: ozone.om.AbortUpload
+	(*ListUploads)(nil),               // 90: ozone.om.ListUploads
+	(*UploadList)(nil),                // 91: ozone.om.UploadList
+	(*AllocateBlocks)(nil),            // 92: ozone.om.AllocateBlocks
+	(*BlockLeases)(nil),               // 93: ozone.om.BlockLeases
+	(*BlockLease)(nil),                // 94: ozone.om.BlockLease
+	(*ReportBadReplica)(nil),          // 95: ozone.om.ReportBadReplica
+	(*KeepBlocks)(nil),                // 96: ozone.om.KeepBlocks
+	(*ReleaseBlocks)(nil),             // 97: ozone.om.ReleaseBlocks
+	(*ContainerInfo)(nil),             // 98: ozone.om.ContainerInfo
+	(*ReplicaInfo)(nil),               // 99: ozone.om.ReplicaInfo
+	(*GetContainer)(nil),              // 100: ozone.om.GetContainer
+	(*CloseContainerNow)(nil),         // 101: ozone.om.CloseContainerNow
+	(*ListContainerBlocks)(nil),       // 102: ozone.om.ListContainerBlocks
+	(*ContainerBlocks)(nil),           // 103: ozone.om.ContainerBlocks
+	(*ContainerBlock)(nil),            // 104: ozone.om.ContainerBlock
+	(*GetReplication)(nil),            // 105: ozone.om.GetReplication
+	(*Plan)(nil),                      // 106: ozone.om.Plan
+	(*PlannedStep)(nil),               // 107: ozone.om.PlannedStep
+	(*ReplicationReport)(nil),         // 108: ozone.om.ReplicationReport
+	(*EncodingReport)(nil),            // 109: ozone.om.EncodingReport
+	(*Shortfall)(nil),                 // 110: ozone.om.Shortfall
+	(*Stored)(nil),                    // 111: ozone.om.Stored
+	(*ListMissingObjects)(nil),        // 112: ozone.om.ListMissingObjects
+	(*MissingObjects)(nil),            // 113: ozone.om.MissingObjects
+	(*MissingObject)(nil),             // 114: ozone.om.MissingObject
+	(*SampleIDs)(nil),                 // 115: ozone.om.SampleIDs
+	(*Balancer)(nil),                  // 116: ozone.om.Balancer
+	(*ControlReplication)(nil),        // 117: ozone.om.ControlReplication
+	(*ListContainers)(nil),            // 118: ozone.om.ListContainers
+	(*ContainerList)(nil),             // 119: ozone.om.ContainerList
+	(*NodeInfo)(nil),                  // 120: ozone.om.NodeInfo
+	(*NodeDisk)(nil),                  // 121: ozone.om.NodeDisk
+	(*ListNodes)(nil),                 // 122: ozone.om.ListNodes
+	(*NodeList)(nil),                  // 123: ozone.om.NodeList
+	(*GetStatus)(nil),                 // 124: ozone.om.GetStatus
+	(*ClusterStatus)(nil),             // 125: ozone.om.ClusterStatus
+	(*SpaceUse)(nil),                  // 126: ozone.om.SpaceUse
+	(*BucketSpace)(nil),               // 127: ozone.om.BucketSpace
+	(*Note)(nil),                      // 128: ozone.om.Note
+	(*StoreDisk)(nil),                 // 129: ozone.om.StoreDisk
+	(*ChangeDisks)(nil),               // 130: ozone.om.ChangeDisks
+	(*SpaceSample)(nil),               // 131: ozone.om.SpaceSample
+	(*Problem)(nil),                   // 132: ozone.om.Problem
+	(*ReportProblems)(nil),            // 133: ozone.om.ReportProblems
+	(*GetGroup)(nil),                  // 134: ozone.om.GetGroup
+	(*GroupInfo)(nil),                 // 135: ozone.om.GroupInfo
+	(*RowSum)(nil),                    // 136: ozone.om.RowSum
+	(*JoinGroup)(nil),                 // 137: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 138: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 139: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 140: ozone.om.RoleList
+	(*Role)(nil),                      // 141: ozone.om.Role
+	(*GetBackup)(nil),                 // 142: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 143: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 144: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 145: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 146: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 147: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 148: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 149: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 150: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 151: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 152: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 153: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 154: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 155: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 156: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 157: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 158: ozone.om.ForgetContainers
+	(*SetMissingBlocks)(nil),          // 159: ozone.om.SetMissingBlocks
+	(*SetBadBlocks)(nil),              // 160: ozone.om.SetBadBlocks
+	(*SetTokenKeys)(nil),              // 161: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 162: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 163: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 164: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 165: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 166: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 167: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 168: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 169: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 170: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 171: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 172: ozone.om.ListUsers
+	(*UserList)(nil),                  // 173: ozone.om.UserList
+	(*GetSecret)(nil),                 // 174: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 175: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 176: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 177: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 178: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 179: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 180: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 181: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 182: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 183: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 184: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 185: ozone.om.ForgetEvents
+	(*At)(nil),                        // 186: ozone.om.At
+	(*HistoryInfo)(nil),               // 187: ozone.om.HistoryInfo
+	(*ListChangeSets)(nil),            // 188: ozone.om.ListChangeSets
+	(*ChangeSetList)(nil),             // 189: ozone.om.ChangeSetList
+	(*Series)(nil),                    // 190: ozone.om.Series
+	(*ChangeSet)(nil),                 // 191: ozone.om.ChangeSet
+	(*FindUndoScope)(nil),             // 192: ozone.om.FindUndoScope
+	(*UndoScope)(nil),                 // 193: ozone.om.UndoScope
+	(*PlanUndo)(nil),                  // 194: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 195: ozone.om.UndoPlan
+	(*UndoWarning)(nil),               // 196: ozone.om.UndoWarning
+	(*UndoStep)(nil),                  // 197: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 198: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 199: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 200: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 201: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 202: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 203: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 204: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 205: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 206: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 207: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 208: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 209: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 210: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 211: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 212: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 213: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 214: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 215: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 216: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 217: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 218: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 219: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 220: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 221: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 222: ozone.om.Author
+	(*Setting)(nil),                   // 223: ozone.om.Setting
+	(*SettingChange)(nil),             // 224: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 225: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 226: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 227: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 228: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 229: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 230: ozone.om.ReplaceLocks
+	(*IAMChange)(nil),                 // 231: ozone.om.IAMChange
+	(*ListIAMChanges)(nil),            // 232: ozone.om.ListIAMChanges
+	(*IAMHistory)(nil),                // 233: ozone.om.IAMHistory
+	(*Labels)(nil),                    // 234: ozone.om.Labels
+	(*LabelChange)(nil),               // 235: ozone.om.LabelChange
+	(*Suspect)(nil),                   // 236: ozone.om.Suspect
+	(*ListOpenings)(nil),              // 237: ozone.om.ListOpenings
+	(*Openings)(nil),                  // 238: ozone.om.Openings
+	(*ChangedValue)(nil),              // 239: ozone.om.ChangedValue
+	(*OpenSetting)(nil),               // 240: ozone.om.OpenSetting
+	(*OpenVersion)(nil),               // 241: ozone.om.OpenVersion
+	(*CopyFork)(nil),                  // 242: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 243: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 244: ozone.om.BucketHistory
+	(*Routine)(nil),                   // 245: ozone.om.Routine
+	(*NoteRoutine)(nil),               // 246: ozone.om.NoteRoutine
+	(*Removal)(nil),                   // 247: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 248: ozone.om.BeforeAppend
+	nil,                               // 249: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 250: ozone.om.ChangeTargets.Rules
+	nil,                               // 251: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 252: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 253: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 254: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 255: ozone.om.KeyMeta.TagsEntry
+	(*HandOverObjects_Row)(nil),       // 256: ozone.om.HandOverObjects.Row
+	nil,                               // 257: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 258: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 259: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 260: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 261: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 262: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 263: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 264: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 265: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 266: ozone.om.EncodingReport.BySchemeEntry
+	nil,                               // 267: ozone.om.GroupInfo.JoinedEntry
+	(*SettingsUndo_Step)(nil),         // 268: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 269: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 270: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 271: ozone.om.ReplaceLocks.Version
+	nil,                               // 272: ozone.om.Labels.TagsEntry
+	(*ListUnsent)(nil),                // 273: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 274: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 275: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 276: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 277: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 278: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 279: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 280: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 281: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 282: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 283: ozone.om.Mend
+	(*ReplaceDataKeys)(nil),           // 284: ozone.om.ReplaceDataKeys
+	(*CountKeyUses)(nil),              // 285: ozone.om.CountKeyUses
+	(*RecordKeyUses)(nil),             // 286: ozone.om.RecordKeyUses
+	(*ResealSecrets)(nil),             // 287: ozone.om.ResealSecrets
+	(*ReplaceSecrets)(nil),            // 288: ozone.om.ReplaceSecrets
+	(*commonpb.Error)(nil),            // 289: ozone.common.Error
+	(*BackupState)(nil),               // 290: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 291: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 292: ozone.om.KeyTrial
+	(*KeyUses)(nil),                   // 293: ozone.om.KeyUses
+	(*ResealedSecrets)(nil),           // 294: ozone.om.ResealedSecrets
+	(*JobLease)(nil),                  // 295: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 296: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 297: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 298: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 299: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 300: ozone.common.Block
+	(*commonpb.Node)(nil),             // 301: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 302: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 303: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 304: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 305: ozone.om.Safety
+	(*Work)(nil),                      // 306: ozone.om.Work
+	(*JobStatus)(nil),                 // 307: ozone.om.JobStatus
+	(*Finding)(nil),                   // 308: ozone.om.Finding
+	(*Place)(nil),                     // 309: ozone.om.Place
+	(*ReplicationRule)(nil),           // 310: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 311: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	20,  // 0: ozone.om.Request.premises:type_name -> ozone.om.Premise
@@ -26027,495 +26310,499 @@ var file_ompb_om_proto_depIdxs = []int32{
 	38,  // 10: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	32,  // 11: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	33,  // 12: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	269, // 13: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	270, // 14: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	273, // 13: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	274, // 14: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	52,  // 15: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
-	53,  // 16: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
-	57,  // 17: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
-	60,  // 18: ozone.om.Request.get_layout_parts:type_name -> ozone.om.GetLayoutParts
-	64,  // 19: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
-	68,  // 20: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
-	72,  // 21: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
-	73,  // 22: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
-	74,  // 23: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
-	66,  // 24: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
-	75,  // 25: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
-	76,  // 26: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
-	77,  // 27: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
-	80,  // 28: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
-	82,  // 29: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
-	85,  // 30: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
-	86,  // 31: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
-	87,  // 32: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
-	79,  // 33: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
-	84,  // 34: ozone.om.Request.get_upload_part:type_name -> ozone.om.GetUploadPart
-	89,  // 35: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
-	92,  // 36: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
-	93,  // 37: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
-	94,  // 38: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
-	119, // 39: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
-	115, // 40: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	136, // 41: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
-	99,  // 42: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
-	97,  // 43: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
-	102, // 44: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
-	114, // 45: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
-	98,  // 46: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
-	109, // 47: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
-	131, // 48: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	134, // 49: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	135, // 50: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	166, // 51: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	167, // 52: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	168, // 53: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	169, // 54: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	171, // 55: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	175, // 56: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	174, // 57: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	144, // 58: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	146, // 59: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	147, // 60: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	148, // 61: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	149, // 62: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
-	63,  // 63: ozone.om.Request.forget_layouts:type_name -> ozone.om.ForgetLayouts
-	161, // 64: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	162, // 65: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	163, // 66: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	180, // 67: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	182, // 68: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	150, // 69: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	152, // 70: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	153, // 71: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	154, // 72: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	155, // 73: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	151, // 74: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	158, // 75: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
-	24,  // 76: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
-	23,  // 77: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	142, // 78: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
-	121, // 79: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
-	130, // 80: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	271, // 81: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	272, // 82: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	273, // 83: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	34,  // 84: ozone.om.Request.relay_target_test:type_name -> ozone.om.RelayTargetTest
-	127, // 85: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	141, // 86: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	164, // 87: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	139, // 88: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	274, // 89: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	275, // 90: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	156, // 91: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
-	157, // 92: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	276, // 93: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	277, // 94: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	278, // 95: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	279, // 96: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	280, // 97: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
-	281, // 98: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
-	282, // 99: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
-	283, // 100: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
-	284, // 101: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
-	191, // 102: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	189, // 103: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoScope
-	185, // 104: ozone.om.Request.list_accidents:type_name -> ozone.om.ListChangeSets
-	196, // 105: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	198, // 106: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	200, // 107: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	201, // 108: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	202, // 109: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	203, // 110: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	204, // 111: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	205, // 112: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	206, // 113: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	210, // 114: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	213, // 115: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	222, // 116: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	225, // 117: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	227, // 118: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	229, // 119: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
-	234, // 120: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
-	216, // 121: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	243, // 122: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
-	217, // 123: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	218, // 124: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	239, // 125: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 126: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	285, // 127: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 128: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 129: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 130: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 131: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	54,  // 132: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	65,  // 133: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	70,  // 134: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	67,  // 135: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	37,  // 136: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	78,  // 137: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	81,  // 138: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	83,  // 139: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	88,  // 140: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	90,  // 141: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	120, // 142: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	116, // 143: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	137, // 144: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	165, // 145: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	170, // 146: ozone.om.Response.users:type_name -> ozone.om.UserList
-	145, // 147: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	95,  // 148: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	100, // 149: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	59,  // 150: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
-	61,  // 151: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
-	105, // 152: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	132, // 153: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	140, // 154: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	286, // 155: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	181, // 156: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	110, // 157: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	176, // 158: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	21,  // 159: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	122, // 160: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	287, // 161: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	288, // 162: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	289, // 163: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
-	290, // 164: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
-	291, // 165: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	35,  // 166: ozone.om.Response.target_tests:type_name -> ozone.om.TargetTests
-	292, // 167: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	293, // 168: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	143, // 169: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	192, // 170: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	190, // 171: ozone.om.Response.undo_scope:type_name -> ozone.om.UndoScope
-	186, // 172: ozone.om.Response.change_sets:type_name -> ozone.om.ChangeSetList
-	197, // 173: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	199, // 174: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	208, // 175: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	207, // 176: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	211, // 177: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	223, // 178: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	226, // 179: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	230, // 180: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
-	235, // 181: ozone.om.Response.openings:type_name -> ozone.om.Openings
-	294, // 182: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	21,  // 183: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 184: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	28,  // 185: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	37,  // 186: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 187: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 188: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	25,  // 189: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	26,  // 190: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	28,  // 191: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	27,  // 192: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	246, // 193: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	21,  // 194: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	184, // 195: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	215, // 196: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 197: ozone.om.Premise.ref:type_name -> ozone.om.BucketRef
-	14,  // 198: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	22,  // 199: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	22,  // 200: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	29,  // 201: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 202: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	25,  // 203: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	26,  // 204: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	28,  // 205: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	27,  // 206: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	37,  // 207: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	31,  // 208: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	209, // 209: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	209, // 210: ozone.om.SetBucket.with_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 211: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	295, // 212: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	247, // 213: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 214: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	36,  // 215: ozone.om.RelayTargetTest.test:type_name -> ozone.om.TargetTest
-	36,  // 216: ozone.om.TargetTests.tests:type_name -> ozone.om.TargetTest
-	14,  // 217: ozone.om.TargetTest.source:type_name -> ozone.om.BucketRef
-	295, // 218: ozone.om.TargetTest.address:type_name -> ozone.om.TargetAddress
-	248, // 219: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 220: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	40,  // 221: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	249, // 222: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	42,  // 223: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 224: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	250, // 225: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	251, // 226: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	252, // 227: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	45,  // 228: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	245, // 229: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	44,  // 230: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	45,  // 231: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	296, // 232: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	46,  // 233: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	28,  // 234: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	49,  // 235: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	50,  // 236: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	48,  // 237: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	56,  // 238: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	224, // 239: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	232, // 240: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
-	14,  // 241: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	44,  // 242: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	45,  // 243: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	296, // 244: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	51,  // 245: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	28,  // 246: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	49,  // 247: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	50,  // 248: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 249: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	183, // 250: ozone.om.GetKey.at:type_name -> ozone.om.At
-	47,  // 251: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 252: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	253, // 253: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	297, // 254: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	298, // 255: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	299, // 256: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
-	56,  // 257: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
-	58,  // 258: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	296, // 259: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	254, // 260: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
-	58,  // 261: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
-	56,  // 262: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
-	50,  // 263: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
-	46,  // 264: ozone.om.PartPage.parts:type_name -> ozone.om.Part
-	56,  // 265: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
-	56,  // 266: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
-	14,  // 267: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	183, // 268: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	47,  // 269: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 270: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	47,  // 271: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 272: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	69,  // 273: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	51,  // 274: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	20,  // 275: ozone.om.KeyToDelete.premise:type_name -> ozone.om.Premise
-	71,  // 276: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	285, // 277: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 278: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	51,  // 279: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 280: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	51,  // 281: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	44,  // 282: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	28,  // 283: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	49,  // 284: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	50,  // 285: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	45,  // 286: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	183, // 287: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 288: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	51,  // 289: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	51,  // 290: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 291: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	255, // 292: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 293: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	28,  // 294: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 295: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	49,  // 296: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 297: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	44,  // 298: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	28,  // 299: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	49,  // 300: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	50,  // 301: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	44,  // 302: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 303: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	47,  // 304: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	28,  // 305: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	49,  // 306: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	50,  // 307: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	219, // 308: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 309: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 310: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	45,  // 311: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	296, // 312: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	45,  // 313: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	296, // 314: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 315: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	81,  // 316: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	78,  // 317: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 318: ozone.om.GetUploadPart.ref:type_name -> ozone.om.BucketRef
-	14,  // 319: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	46,  // 320: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	51,  // 321: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	45,  // 322: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	45,  // 323: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 324: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 325: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	78,  // 326: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	256, // 327: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	91,  // 328: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	299, // 329: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	297, // 330: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	298, // 331: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	299, // 332: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	299, // 333: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	56,  // 334: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	296, // 335: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	300, // 336: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	96,  // 337: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	298, // 338: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	300, // 339: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	95,  // 340: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	101, // 341: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	297, // 342: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	103, // 343: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	257, // 344: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	113, // 345: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	258, // 346: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	259, // 347: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	260, // 348: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	113, // 349: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	104, // 350: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	106, // 351: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	108, // 352: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	108, // 353: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	108, // 354: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	108, // 355: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	261, // 356: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	262, // 357: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	107, // 358: ozone.om.EncodingReport.shortfalls:type_name -> ozone.om.Shortfall
-	111, // 359: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	299, // 360: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 361: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	113, // 362: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	95,  // 363: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	297, // 364: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	118, // 365: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	117, // 366: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	31,  // 367: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	301, // 368: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	129, // 369: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	128, // 370: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	302, // 371: ozone.om.ClusterStatus.work:type_name -> ozone.om.Work
-	106, // 372: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	303, // 373: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	126, // 374: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	125, // 375: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
-	123, // 376: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
-	124, // 377: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
-	2,   // 378: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	129, // 379: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	125, // 380: ozone.om.ReportProblems.notes:type_name -> ozone.om.Note
-	138, // 381: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	133, // 382: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	304, // 383: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	305, // 384: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	263, // 385: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
-	3,   // 386: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	138, // 387: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	298, // 388: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	300, // 389: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	297, // 390: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	298, // 391: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	159, // 392: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	299, // 393: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	160, // 394: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	165, // 395: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 396: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	173, // 397: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	172, // 398: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	172, // 399: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	178, // 400: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	44,  // 401: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 402: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	179, // 403: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	209, // 404: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 405: ozone.om.ListChangeSets.ref:type_name -> ozone.om.BucketRef
-	186, // 406: ozone.om.ListChangeSets.so_far:type_name -> ozone.om.ChangeSetList
-	183, // 407: ozone.om.ListChangeSets.until:type_name -> ozone.om.At
-	188, // 408: ozone.om.ChangeSetList.change_sets:type_name -> ozone.om.ChangeSet
-	187, // 409: ozone.om.ChangeSetList.open:type_name -> ozone.om.Series
-	188, // 410: ozone.om.Series.whole:type_name -> ozone.om.ChangeSet
-	188, // 411: ozone.om.Series.burst:type_name -> ozone.om.ChangeSet
-	188, // 412: ozone.om.Series.waiting:type_name -> ozone.om.ChangeSet
-	14,  // 413: ozone.om.FindUndoScope.ref:type_name -> ozone.om.BucketRef
-	14,  // 414: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	183, // 415: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	183, // 416: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	194, // 417: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	193, // 418: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
-	195, // 419: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	47,  // 420: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	285, // 421: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	195, // 422: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 423: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	195, // 424: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	285, // 425: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 426: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	37,  // 427: ozone.om.UndeleteBucket.policy:type_name -> ozone.om.BucketDocument
-	14,  // 428: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	183, // 429: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 430: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 431: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 432: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 433: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	208, // 434: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	219, // 435: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
-	14,  // 436: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	183, // 437: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	183, // 438: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	212, // 439: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	47,  // 440: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	47,  // 441: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 442: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	183, // 443: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 444: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	214, // 445: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	214, // 446: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	30,  // 447: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	24,  // 448: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	247, // 449: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	292, // 450: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	219, // 451: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	220, // 452: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	228, // 453: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
-	14,  // 454: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	183, // 455: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	183, // 456: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	264, // 457: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	265, // 458: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	219, // 459: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	49,  // 460: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 461: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	266, // 462: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 463: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	267, // 464: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	172, // 465: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
-	172, // 466: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
-	221, // 467: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
-	28,  // 468: ozone.om.Labels.acl:type_name -> ozone.om.ACL
-	268, // 469: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
-	219, // 470: ozone.om.LabelChange.by:type_name -> ozone.om.Author
-	231, // 471: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
-	14,  // 472: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
-	233, // 473: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
-	237, // 474: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
-	238, // 475: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	220, // 476: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
-	220, // 477: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
-	236, // 478: ozone.om.OpenVersion.acl:type_name -> ozone.om.ChangedValue
-	236, // 479: ozone.om.OpenVersion.tag_set:type_name -> ozone.om.ChangedValue
-	14,  // 480: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	209, // 481: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 482: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	242, // 483: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	242, // 484: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	306, // 485: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	55,  // 486: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	55,  // 487: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	112, // 488: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	108, // 489: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	285, // 490: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	219, // 491: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	224, // 492: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	224, // 493: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	307, // 494: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	307, // 495: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 496: ozone.om.operation:type_name -> ozone.om.Operation
-	497, // [497:497] is the sub-list for method output_type
-	497, // [497:497] is the sub-list for method input_type
-	496, // [496:497] is the sub-list for extension type_name
-	494, // [494:496] is the sub-list for extension extendee
-	0,   // [0:494] is the sub-list for field type_name
+	56,  // 16: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
+	60,  // 17: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
+	63,  // 18: ozone.om.Request.get_layout_parts:type_name -> ozone.om.GetLayoutParts
+	67,  // 19: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
+	71,  // 20: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
+	75,  // 21: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
+	76,  // 22: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
+	77,  // 23: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
+	69,  // 24: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
+	78,  // 25: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
+	79,  // 26: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
+	55,  // 27: ozone.om.Request.hand_over_objects:type_name -> ozone.om.HandOverObjects
+	53,  // 28: ozone.om.Request.list_seeded:type_name -> ozone.om.ListSeeded
+	80,  // 29: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
+	83,  // 30: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
+	85,  // 31: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
+	88,  // 32: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
+	89,  // 33: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
+	90,  // 34: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
+	82,  // 35: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
+	87,  // 36: ozone.om.Request.get_upload_part:type_name -> ozone.om.GetUploadPart
+	92,  // 37: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
+	95,  // 38: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
+	96,  // 39: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
+	97,  // 40: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
+	122, // 41: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
+	118, // 42: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
+	139, // 43: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	102, // 44: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
+	100, // 45: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
+	105, // 46: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
+	117, // 47: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
+	101, // 48: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
+	112, // 49: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
+	134, // 50: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
+	137, // 51: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	138, // 52: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	169, // 53: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	170, // 54: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	171, // 55: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	172, // 56: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	174, // 57: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	178, // 58: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	177, // 59: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	147, // 60: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	149, // 61: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	150, // 62: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	151, // 63: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	152, // 64: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	66,  // 65: ozone.om.Request.forget_layouts:type_name -> ozone.om.ForgetLayouts
+	164, // 66: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	165, // 67: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	166, // 68: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	183, // 69: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	185, // 70: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	153, // 71: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	155, // 72: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	156, // 73: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	157, // 74: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	158, // 75: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	154, // 76: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	161, // 77: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	24,  // 78: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
+	23,  // 79: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
+	145, // 80: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	124, // 81: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
+	133, // 82: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
+	275, // 83: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	276, // 84: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	277, // 85: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	34,  // 86: ozone.om.Request.relay_target_test:type_name -> ozone.om.RelayTargetTest
+	130, // 87: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	144, // 88: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	167, // 89: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	142, // 90: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	278, // 91: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	279, // 92: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	159, // 93: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
+	160, // 94: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
+	280, // 95: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	281, // 96: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	282, // 97: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	283, // 98: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	284, // 99: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
+	285, // 100: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
+	286, // 101: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
+	287, // 102: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
+	288, // 103: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
+	194, // 104: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	192, // 105: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoScope
+	188, // 106: ozone.om.Request.list_accidents:type_name -> ozone.om.ListChangeSets
+	199, // 107: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	201, // 108: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	203, // 109: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	204, // 110: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	205, // 111: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	206, // 112: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	207, // 113: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	208, // 114: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	209, // 115: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	213, // 116: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	216, // 117: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	225, // 118: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	228, // 119: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	230, // 120: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	232, // 121: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
+	237, // 122: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
+	219, // 123: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	246, // 124: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
+	220, // 125: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	221, // 126: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	242, // 127: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 128: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	289, // 129: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 130: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 131: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 132: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 133: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	57,  // 134: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	68,  // 135: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	73,  // 136: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	70,  // 137: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	37,  // 138: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	81,  // 139: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	84,  // 140: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	86,  // 141: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	91,  // 142: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	93,  // 143: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	123, // 144: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	119, // 145: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	140, // 146: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	168, // 147: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	173, // 148: ozone.om.Response.users:type_name -> ozone.om.UserList
+	148, // 149: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	98,  // 150: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	103, // 151: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	62,  // 152: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
+	64,  // 153: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
+	108, // 154: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	135, // 155: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	143, // 156: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	290, // 157: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	184, // 158: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	113, // 159: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	179, // 160: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	21,  // 161: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	125, // 162: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	291, // 163: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	292, // 164: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	293, // 165: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
+	294, // 166: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
+	295, // 167: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	35,  // 168: ozone.om.Response.target_tests:type_name -> ozone.om.TargetTests
+	296, // 169: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	297, // 170: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	146, // 171: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	195, // 172: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	193, // 173: ozone.om.Response.undo_scope:type_name -> ozone.om.UndoScope
+	189, // 174: ozone.om.Response.change_sets:type_name -> ozone.om.ChangeSetList
+	200, // 175: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	202, // 176: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	211, // 177: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	210, // 178: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	214, // 179: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	226, // 180: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	229, // 181: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	233, // 182: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
+	238, // 183: ozone.om.Response.openings:type_name -> ozone.om.Openings
+	298, // 184: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	54,  // 185: ozone.om.Response.seeded:type_name -> ozone.om.SeededList
+	21,  // 186: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 187: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	28,  // 188: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	37,  // 189: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 190: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 191: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	25,  // 192: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	26,  // 193: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	28,  // 194: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	27,  // 195: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	249, // 196: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	21,  // 197: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	187, // 198: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	218, // 199: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 200: ozone.om.Premise.ref:type_name -> ozone.om.BucketRef
+	14,  // 201: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	22,  // 202: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	22,  // 203: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	29,  // 204: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 205: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	25,  // 206: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	26,  // 207: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	28,  // 208: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	27,  // 209: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	37,  // 210: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	31,  // 211: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	212, // 212: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	212, // 213: ozone.om.SetBucket.with_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 214: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	299, // 215: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	250, // 216: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 217: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	36,  // 218: ozone.om.RelayTargetTest.test:type_name -> ozone.om.TargetTest
+	36,  // 219: ozone.om.TargetTests.tests:type_name -> ozone.om.TargetTest
+	14,  // 220: ozone.om.TargetTest.source:type_name -> ozone.om.BucketRef
+	299, // 221: ozone.om.TargetTest.address:type_name -> ozone.om.TargetAddress
+	251, // 222: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 223: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	40,  // 224: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	252, // 225: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	42,  // 226: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 227: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	253, // 228: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	254, // 229: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	255, // 230: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	45,  // 231: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	248, // 232: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	44,  // 233: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	45,  // 234: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	300, // 235: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	46,  // 236: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	28,  // 237: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	49,  // 238: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	50,  // 239: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	48,  // 240: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	59,  // 241: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
+	227, // 242: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	235, // 243: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
+	14,  // 244: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	44,  // 245: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	45,  // 246: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	300, // 247: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	51,  // 248: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	28,  // 249: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	49,  // 250: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	50,  // 251: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	256, // 252: ozone.om.HandOverObjects.rows:type_name -> ozone.om.HandOverObjects.Row
+	14,  // 253: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	186, // 254: ozone.om.GetKey.at:type_name -> ozone.om.At
+	47,  // 255: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 256: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	257, // 257: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	301, // 258: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	302, // 259: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	303, // 260: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	59,  // 261: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
+	61,  // 262: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
+	300, // 263: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	258, // 264: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	61,  // 265: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
+	59,  // 266: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
+	50,  // 267: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
+	46,  // 268: ozone.om.PartPage.parts:type_name -> ozone.om.Part
+	59,  // 269: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
+	59,  // 270: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
+	14,  // 271: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	186, // 272: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	47,  // 273: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 274: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	47,  // 275: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 276: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	72,  // 277: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	51,  // 278: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	20,  // 279: ozone.om.KeyToDelete.premise:type_name -> ozone.om.Premise
+	74,  // 280: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	289, // 281: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 282: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	51,  // 283: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 284: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	51,  // 285: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	44,  // 286: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	28,  // 287: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	49,  // 288: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	50,  // 289: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	45,  // 290: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	186, // 291: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 292: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	51,  // 293: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	51,  // 294: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 295: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	259, // 296: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 297: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	28,  // 298: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 299: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	49,  // 300: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 301: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	44,  // 302: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	28,  // 303: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	49,  // 304: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	50,  // 305: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	44,  // 306: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 307: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	47,  // 308: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	28,  // 309: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	49,  // 310: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	50,  // 311: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	222, // 312: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 313: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 314: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	45,  // 315: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	300, // 316: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	45,  // 317: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	300, // 318: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 319: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	84,  // 320: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	81,  // 321: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 322: ozone.om.GetUploadPart.ref:type_name -> ozone.om.BucketRef
+	14,  // 323: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	46,  // 324: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	51,  // 325: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	45,  // 326: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	45,  // 327: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 328: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 329: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	81,  // 330: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	260, // 331: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	94,  // 332: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	303, // 333: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	301, // 334: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	302, // 335: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	303, // 336: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	303, // 337: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	59,  // 338: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
+	300, // 339: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	304, // 340: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	99,  // 341: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	302, // 342: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	304, // 343: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	98,  // 344: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	104, // 345: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	301, // 346: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	106, // 347: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	261, // 348: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	116, // 349: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	262, // 350: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	263, // 351: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	264, // 352: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	116, // 353: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	107, // 354: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	109, // 355: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	111, // 356: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	111, // 357: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	111, // 358: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	111, // 359: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	265, // 360: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	266, // 361: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	110, // 362: ozone.om.EncodingReport.shortfalls:type_name -> ozone.om.Shortfall
+	114, // 363: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	303, // 364: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 365: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	116, // 366: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	98,  // 367: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	301, // 368: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	121, // 369: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	120, // 370: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	31,  // 371: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	305, // 372: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	132, // 373: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	131, // 374: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	306, // 375: ozone.om.ClusterStatus.work:type_name -> ozone.om.Work
+	109, // 376: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	307, // 377: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	129, // 378: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	128, // 379: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	126, // 380: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
+	127, // 381: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
+	2,   // 382: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	132, // 383: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	128, // 384: ozone.om.ReportProblems.notes:type_name -> ozone.om.Note
+	141, // 385: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	136, // 386: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	308, // 387: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	309, // 388: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	267, // 389: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
+	3,   // 390: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	141, // 391: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	302, // 392: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	304, // 393: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	301, // 394: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	302, // 395: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	162, // 396: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	303, // 397: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	163, // 398: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	168, // 399: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 400: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	176, // 401: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	175, // 402: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	175, // 403: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	181, // 404: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	44,  // 405: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 406: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	182, // 407: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	212, // 408: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 409: ozone.om.ListChangeSets.ref:type_name -> ozone.om.BucketRef
+	189, // 410: ozone.om.ListChangeSets.so_far:type_name -> ozone.om.ChangeSetList
+	186, // 411: ozone.om.ListChangeSets.until:type_name -> ozone.om.At
+	191, // 412: ozone.om.ChangeSetList.change_sets:type_name -> ozone.om.ChangeSet
+	190, // 413: ozone.om.ChangeSetList.open:type_name -> ozone.om.Series
+	191, // 414: ozone.om.Series.whole:type_name -> ozone.om.ChangeSet
+	191, // 415: ozone.om.Series.burst:type_name -> ozone.om.ChangeSet
+	191, // 416: ozone.om.Series.waiting:type_name -> ozone.om.ChangeSet
+	14,  // 417: ozone.om.FindUndoScope.ref:type_name -> ozone.om.BucketRef
+	14,  // 418: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	186, // 419: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	186, // 420: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	197, // 421: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	196, // 422: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
+	198, // 423: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	47,  // 424: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	289, // 425: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	198, // 426: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 427: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	198, // 428: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	289, // 429: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 430: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	37,  // 431: ozone.om.UndeleteBucket.policy:type_name -> ozone.om.BucketDocument
+	14,  // 432: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	186, // 433: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 434: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 435: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 436: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 437: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	211, // 438: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	222, // 439: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 440: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	186, // 441: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	186, // 442: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	215, // 443: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	47,  // 444: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	47,  // 445: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 446: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	186, // 447: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 448: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	217, // 449: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	217, // 450: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	30,  // 451: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	24,  // 452: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	250, // 453: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	296, // 454: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	222, // 455: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	223, // 456: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	231, // 457: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 458: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	186, // 459: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	186, // 460: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	268, // 461: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	269, // 462: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	222, // 463: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	49,  // 464: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 465: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	270, // 466: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 467: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	271, // 468: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	175, // 469: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	175, // 470: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	224, // 471: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	28,  // 472: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	272, // 473: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	222, // 474: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	234, // 475: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 476: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	236, // 477: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	240, // 478: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
+	241, // 479: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	223, // 480: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
+	223, // 481: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
+	239, // 482: ozone.om.OpenVersion.acl:type_name -> ozone.om.ChangedValue
+	239, // 483: ozone.om.OpenVersion.tag_set:type_name -> ozone.om.ChangedValue
+	14,  // 484: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	212, // 485: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 486: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	245, // 487: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	245, // 488: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	310, // 489: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	58,  // 490: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	58,  // 491: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	115, // 492: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	111, // 493: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	289, // 494: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	222, // 495: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	227, // 496: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	227, // 497: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	311, // 498: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	311, // 499: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 500: ozone.om.operation:type_name -> ozone.om.Operation
+	501, // [501:501] is the sub-list for method output_type
+	501, // [501:501] is the sub-list for method input_type
+	500, // [500:501] is the sub-list for extension type_name
+	498, // [498:500] is the sub-list for extension extendee
+	0,   // [0:498] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -26557,6 +26844,8 @@ func file_ompb_om_proto_init() {
 		(*Request_ListVersions)(nil),
 		(*Request_SetKeyAcl)(nil),
 		(*Request_SetKeyLock)(nil),
+		(*Request_HandOverObjects)(nil),
+		(*Request_ListSeeded)(nil),
 		(*Request_CreateUpload)(nil),
 		(*Request_CommitPart)(nil),
 		(*Request_ListParts)(nil),
@@ -26713,6 +27002,7 @@ func file_ompb_om_proto_init() {
 		(*Response_IamHistory)(nil),
 		(*Response_Openings)(nil),
 		(*Response_Check)(nil),
+		(*Response_Seeded)(nil),
 	}
 	file_ompb_om_proto_msgTypes[17].OneofWrappers = []any{
 		(*UsageScope_Bucket)(nil),
@@ -26746,34 +27036,34 @@ func file_ompb_om_proto_init() {
 	file_ompb_om_proto_msgTypes[35].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[46].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[47].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[71].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[74].OneofWrappers = []any{
 		(*SetKeyLock_Retention)(nil),
 		(*SetKeyLock_LegalHold)(nil),
 	}
-	file_ompb_om_proto_msgTypes[80].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[91].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[99].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[161].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[178].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[83].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[94].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[102].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[164].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[181].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[215].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[218].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[219].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[236].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[222].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[239].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   264,
+			NumMessages:   268,
 			NumExtensions: 2,
 			NumServices:   0,
 		},
