@@ -27,7 +27,7 @@ interrupted.
 
   ozone backup wait && umount /mnt/usb`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+			return withStore(cmd.Context(), s, func(store runningStore) error {
 				return wait(cmd.Context(), s, store.Client)
 			})
 		},
@@ -63,7 +63,7 @@ refuses. Targets count as not checked until you run "ozone replicate resync".
 
   ozone backup resume`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+			return withStore(cmd.Context(), s, func(store runningStore) error {
 				return resume(cmd.Context(), s, store.Client, overwrite, force)
 			})
 		},

@@ -216,7 +216,7 @@ that you have removed the setting on purpose. It deletes nothing.
 
   ozone backup forget`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+			return withStore(cmd.Context(), s, func(store runningStore) error {
 				status, err := store.Client.Status(cmd.Context())
 				if err != nil {
 					return err

@@ -55,10 +55,10 @@ this name. Lifecycle and replication rules are not restored.
 With --prefix or --into, the bucket may exist. The command then uploads the objects that were
 current in the restore point, with their metadata, tags and encryption. It never replaces an
 object, and changes no setting of the bucket. Retention, legal holds, ACLs and objects with
-SSE-C are not restored.
+SSE-C are not restored. Without --endpoint, it finds the store as "ozone backup run" does, and
+needs no access key.
 
-  ozone backup restore /mnt/usb/store1 --bucket photos --prefix 2026/cat.jpg --at "7 days ago" \
-    --endpoint http://localhost:9000`
+  ozone backup restore /mnt/usb/store1 --bucket photos --prefix 2026/cat.jpg --at "7 days ago"`
 
 // restoring is a run of "ozone backup restore".
 type restoring struct {
@@ -67,7 +67,8 @@ type restoring struct {
 	wish    backup.Wish
 	folders []string // none for a cluster
 
-	bucket, endpoint string // to copy only that bucket into the running store at that URL
+	bucket, endpoint string       // to copy only that bucket into the running store at that URL
+	running          runningStore // gets the objects if there is no endpoint
 
 	onlyObjects  bool   // --prefix or --into is given, so the bucket's settings and older versions stay behind
 	prefix, into string // the beginning of the keys, and the bucket that gets the objects
@@ -102,6 +103,12 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 			repo, point, err := r.choose(cmd.Context(), args[0])
 			if err != nil {
 				return err
+			}
+			if r.bucket != "" && r.endpoint == "" {
+				return withStore(cmd.Context(), s, func(store runningStore) error {
+					r.running = store
+					return withErrorCode(r.restoreBucket(cmd.Context(), args[0], repo, point))
+				})
 			}
 			if r.bucket != "" {
 				return withErrorCode(r.restoreBucket(cmd.Context(), args[0], repo, point))
@@ -144,10 +151,10 @@ func (r *restoring) checkOptions() error {
 	switch {
 	case r.wish.Name != "" && !r.wish.At.IsZero():
 		return cli.Usagef("use either --point or --at")
-	case hasBucket != hasEndpoint:
-		return cli.Usagef("--bucket and --endpoint need each other")
-	case r.onlyObjects && !hasBucket:
-		return cli.Usagef("--prefix and --into need --bucket and --endpoint")
+	case (r.onlyObjects || hasEndpoint) && !hasBucket:
+		return cli.Usagef("--prefix, --into and --endpoint need --bucket")
+	case hasBucket && !hasEndpoint && !r.onlyObjects:
+		return cli.Usagef("--bucket needs --prefix or --into for objects, or --endpoint for the whole bucket")
 	case r.onlyObjects && r.into == "":
 		return cli.Usagef("--into needs the name of a bucket")
 	case r.dryRun && !r.onlyObjects:

@@ -122,10 +122,20 @@ func (r *restoring) copyBucket(ctx context.Context, source *client.Client, sourc
 	if err != nil {
 		return err
 	}
-	if r.onlyObjects {
-		return r.copyObjects(ctx, source, sourceS3, bucket, point.Point)
+	copyObjectsTo := func(destination s3import.Endpoint) error {
+		return r.copyObjects(ctx, source, sourceS3, destination, bucket, point.Point)
 	}
-	copied, err := r.importBucket(ctx, sourceS3, policy)
+	if r.endpoint == "" {
+		return r.withOwnGateway(ctx, point, copyObjectsTo)
+	}
+	destination, err := r.destination()
+	if err != nil {
+		return err
+	}
+	if r.onlyObjects {
+		return copyObjectsTo(destination)
+	}
+	copied, err := r.importBucket(ctx, sourceS3, destination, policy)
 	if err != nil {
 		return err
 	}
@@ -197,25 +207,27 @@ func (r *restoring) addConfiguredKeys(storedKeys []byte) error {
 
 // temporaryStoreSettings returns the settings for a temporary store that serves a restore point from the backup at
 // address.
-//
-// It starts from the defaults, because the user's settings may name the files and ports of a running store. It copies
-// only what is needed to read the objects: the backup's password, the trusted CA certificates, and the access to Vault.
 func (r *restoring) temporaryStoreSettings(address string, point *backup.Loaded,
 	root s3import.Endpoint) (*conf.Config, error) {
-	given, err := r.OutgoingConfig()
-	if err != nil {
-		return nil, err
-	}
-	values := map[string]string{
-		"mini.backup.from":     address,
-		"mini.backup.password": given.String("mini.backup.password"),
-		authorities.Setting:    given.String(authorities.Setting),
-	}
+	values := map[string]string{"mini.backup.from": address}
 	if baseOf(point).Secure { // the original store required authentication, but its root credentials are not backed up
 		values["ozone.security.enabled"] = "true"
 		values["mini.s3g.root.access.key"] = root.AccessKey
 		values["mini.s3g.root.secret.key"] = root.SecretKey
 	}
+	return r.settingsWith(values)
+}
+
+// settingsWith returns settings for servers in this process. It starts from the defaults and values, because the user's
+// settings may name the files and ports of a running store. It copies only what objects need: the backup's password,
+// the trusted CA certificates, and the access to Vault.
+func (r *restoring) settingsWith(values map[string]string) (*conf.Config, error) {
+	given, err := r.OutgoingConfig()
+	if err != nil {
+		return nil, err
+	}
+	values["mini.backup.password"] = given.String("mini.backup.password")
+	values[authorities.Setting] = given.String(authorities.Setting)
 	for _, key := range conf.Keys() {
 		isVaultString := strings.HasPrefix(key.Name, "mini.s3g.kms.vault.") && key.Kind == conf.KindString
 		if isVaultString && given.IsSet(key.Name) {
@@ -233,12 +245,8 @@ func (r *restoring) temporaryStoreSettings(address string, point *backup.Loaded,
 
 // importBucket copies r.bucket from the restored store at source into the user's running store, and gives the copy the
 // bucket policy. It returns the number of copied versions. It fails if the copy differs from the source afterwards.
-func (r *restoring) importBucket(ctx context.Context, source s3import.Endpoint, policy []byte) (copied int64, _ error) {
-	destination, err := r.destination()
-	if err != nil {
-		return 0, err
-	}
-
+func (r *restoring) importBucket(ctx context.Context, source, destination s3import.Endpoint,
+	policy []byte) (copied int64, _ error) {
 	failures := 0
 	report := func(d s3import.Difference) {
 		if d.Kind == s3import.Extra || d.Reason == s3import.WrittenByClient {
@@ -258,7 +266,7 @@ func (r *restoring) importBucket(ctx context.Context, source s3import.Endpoint, 
 	stopUpdates := ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })
 	defer stopUpdates()
 
-	err = s3import.Run(ctx, s3import.Options{
+	err := s3import.Run(ctx, s3import.Options{
 		From: source, To: destination, Buckets: []string{r.bucket}, Threads: bucketThreads,
 		Restore: true, Policy: policy, Accept: waivedImportChecks(r.bucket), Report: report,
 	}, &progress)

@@ -17,12 +17,8 @@ import (
 
 // copyObjects uploads the objects of bucket that begin with r.prefix to the bucket r.into of the user's running store,
 // and prints the outcome. source and sourceS3 both lead to the temporary store that serves the restore point.
-func (r *restoring) copyObjects(ctx context.Context, source *client.Client, sourceS3 s3import.Endpoint,
+func (r *restoring) copyObjects(ctx context.Context, source *client.Client, sourceS3, destination s3import.Endpoint,
 	bucket client.Bucket, point backup.Point) error {
-	destination, err := r.destination()
-	if err != nil {
-		return err
-	}
 	if bucket.ObjectLock != nil {
 		fmt.Fprintln(r.Err, "Note: the old retention and legal holds of the objects are not restored.")
 	}
@@ -35,7 +31,7 @@ func (r *restoring) copyObjects(ctx context.Context, source *client.Client, sour
 		Report: func(d s3import.Difference) { status.Println(d.String()) },
 	}
 	selection := s3import.Selection{Metadata: source, Bucket: r.bucket, Prefix: r.prefix, Into: r.into}
-	err = s3import.RestoreObjects(ctx, options, selection, &progress)
+	err := s3import.RestoreObjects(ctx, options, selection, &progress)
 	status.Close()
 
 	if errors.Is(err, s3import.ErrNoObjects) {

@@ -60,8 +60,8 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 			if err != nil {
 				return err
 			}
-			return withStore(cmd.Context(), s, func(store backup.Store, om string) error {
-				return o.backUp(cmd.Context(), s, settings, store, om, args[0])
+			return withStore(cmd.Context(), s, func(store runningStore) error {
+				return o.backUp(cmd.Context(), s, settings, store.Store, store.om, args[0])
 			})
 		},
 	}
@@ -163,8 +163,15 @@ func checkStoreIsOriginal(local discovery.Store) error {
 		"original for good, delete the file %s in each of its folders, and restart it", local.Data, disks.CopyFile)
 }
 
-// withStore connects to the store, calls use with the store and the address of its first om, and disconnects.
-func withStore(ctx context.Context, s *cli.Session, use func(store backup.Store, omAddress string) error) error {
+// runningStore is the store that a command has found.
+type runningStore struct {
+	backup.Store
+	om       string // the address of its first om
+	isSecure bool
+}
+
+// withStore connects to the store, calls use, and disconnects.
+func withStore(ctx context.Context, s *cli.Session, use func(runningStore) error) error {
 	addresses, key, err := s.OMs("")
 	if err != nil {
 		return err
@@ -188,7 +195,9 @@ func withStore(ctx context.Context, s *cli.Session, use func(store backup.Store,
 	datanodes := dnclient.NewPool(dnclient.Options{RPC: network})
 	c := client.New(om, datanodes, client.DefaultConfig())
 
-	err = use(backup.Store{Client: c, OMs: ombackup.AsSources(om.OMs())}, addresses[0])
+	err = use(runningStore{
+		Store: backup.Store{Client: c, OMs: ombackup.AsSources(om.OMs())}, om: addresses[0], isSecure: len(key) > 0,
+	})
 	closeErr := errors.Join(c.Close(), datanodes.Close(), om.Close())
 	return cmp.Or(err, closeErr)
 }
