@@ -25,6 +25,7 @@ func TestComposeFirstUse(t *testing.T) {
 	s3 := c.gateway("s3g")
 	s3.Sign = s3raw.SignAs("thisisakey", "any")
 	s3.MustPut(t, "/bucket1", nil)
+	s3.Sign = s3raw.SignAs("another-key", "any") // whose object passes to the bucket's owner in secure mode
 	s3.MustPut(t, "/bucket1/key", content)
 
 	t.Log("the command line works before the admin key exists")
@@ -129,7 +130,7 @@ func keepThreeCopies(t *testing.T, c *compose, content []byte) {
 func codeBelow(t *testing.T, path, heading string) string {
 	page, err := os.ReadFile(filepath.Join("../..", path))
 	check(t, err)
-	found := regexp.MustCompile("(?s)## " + heading + "\n.*?```\\w*\n(.*?)```").FindSubmatch(page)
+	found := regexp.MustCompile("(?s)# " + heading + "\n.*?```\\w*\n(.*?)```").FindSubmatch(page)
 	if found == nil {
 		t.Fatalf("the page has no code below %q", heading)
 	}
