@@ -84,6 +84,10 @@ func Fixture() Option {
 	}}
 }
 
+// Seed turns each file dir/BUCKET/KEY into an object, and each empty folder dir/BUCKET into a bucket, before Start
+// returns. In secure mode, they belong to the administrator. With DataDir, a file is seeded only once.
+func Seed(dir string) Option { return Set("mini.s3g.seed.dir", dir) }
+
 // Log writes the logs of the servers to the log of the test.
 func Log() Option {
 	return Option{func(t testing.TB, o *standalone.Options) { o.Log = zerolog.New(zerolog.NewTestWriter(t)) }}

@@ -27,6 +27,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/frontend/forwarded"
 	"github.com/mini-ozone/mini-ozone/s3g/objects"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/seed"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
@@ -47,6 +48,7 @@ type Config struct {
 	buckets.Defaults
 	Classes        objects.Classes
 	InitialBuckets []buckets.Initial
+	Seed           seed.Folder
 
 	// Proxies are the trusted proxies. Forwarding headers from other clients are ignored.
 	Proxies forwarded.Proxies
@@ -160,6 +162,9 @@ func FromConf(settings *conf.Config) (cfg Config, err error) {
 	}
 	if cfg.InitialBuckets, err = buckets.ParseInitial(settings.String("mini.s3g.default.buckets")); err != nil {
 		return cfg, fmt.Errorf("s3g: %w", err)
+	}
+	if cfg.Seed, err = seed.FromConf(settings); err != nil {
+		return cfg, err
 	}
 	if !cfg.Console { // a disabled console gets no listener
 		cfg.ConsoleAddress = ""

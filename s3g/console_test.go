@@ -197,7 +197,7 @@ func TestConsoleAddress(t *testing.T) {
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.ConsoleAddress = "127.0.0.1:0", "", "127.0.0.1:0"
 	cfg.Domains = []string{"s3.example"}
-	s, err := s3g.Open(cfg, standalone.ClientOf(ozonetest.Start(t)), zerolog.Nop())
+	s, err := s3g.Open(t.Context(), cfg, standalone.ClientOf(ozonetest.Start(t)), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

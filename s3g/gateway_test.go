@@ -329,7 +329,7 @@ func TestFailedRequestsAreLogged(t *testing.T) {
 func TestServer(t *testing.T) {
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress = "127.0.0.1:0", "127.0.0.1:0"
-	s, err := s3g.Open(cfg, newStore(t), zerolog.Nop())
+	s, err := s3g.Open(t.Context(), cfg, newStore(t), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -356,7 +356,7 @@ func TestServer(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	if _, err := s3g.Open(s3g.Config{}, newStore(t), zerolog.Nop()); err == nil {
+	if _, err := s3g.Open(t.Context(), s3g.Config{}, newStore(t), zerolog.Nop()); err == nil {
 		t.Error("Open accepts an empty configuration, want an error")
 	}
 }

@@ -43,7 +43,7 @@ func TestHealthOnS3Port(t *testing.T) {
 	store.down.Store(true)
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.ConsoleAddress = "127.0.0.1:0", "", "127.0.0.1:0"
-	s, err := s3g.Open(cfg, store, zerolog.New(zerolog.NewTestWriter(t)))
+	s, err := s3g.Open(t.Context(), cfg, store, zerolog.New(zerolog.NewTestWriter(t)))
 	if err != nil {
 		t.Fatal(err)
 	}

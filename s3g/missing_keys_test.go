@@ -29,7 +29,7 @@ import (
 func gatewayWithKeys(t *testing.T, store *ozonetest.Cluster, keys encryption.MasterKeys) string {
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.MasterKeys = "127.0.0.1:0", "", keys
-	s, err := s3g.Open(cfg, standalone.ClientOf(store), zerolog.Nop())
+	s, err := s3g.Open(t.Context(), cfg, standalone.ClientOf(store), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/console/loadchart"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/seed"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
@@ -56,12 +57,13 @@ type Server struct {
 }
 
 // Open starts a gateway for store: the S3 listeners, the admin pages and the background tasks. Close stops them.
-func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) {
+// startCtx limits only the start.
+func Open(startCtx context.Context, cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	for _, bucket := range cfg.InitialBuckets {
-		err := bucket.CreateIfMissing(context.Background(), store, cfg.ObjectOwnership) // the client limits the time
+		err := bucket.CreateIfMissing(startCtx, store, cfg.ObjectOwnership) // the client limits the time
 		if err != nil {
 			return nil, fmt.Errorf("s3g: %w", err)
 		}
@@ -78,7 +80,10 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 		return nil, err
 	}
 
-	if s.front, err = frontend.Open(cfg.Config, s.gateway.admission, s.gateway, metrics.countShed, log); err != nil {
+	if err = s.loadSeed(startCtx); err == nil {
+		s.front, err = frontend.Open(cfg.Config, s.gateway.admission, s.gateway, metrics.countShed, log)
+	}
+	if err != nil {
 		// Close needs s.front, so it cannot be used yet. Only the logs have to be stopped and flushed.
 		cancel()
 		return nil, errors.Join(err, s.flush())
@@ -120,6 +125,21 @@ func (s *Server) setUpGateway(ctx context.Context, registry *prometheus.Registry
 	s.gateway.consoleAPI.Load = loadchart.New(registry, "GetClusterStatus", "DescribeBuckets")
 	s.gateway.accessLogs.Enable(s.cfg.LogInterval, s.cfg.Memory.AccessLogs(), metrics.unlogged.Add, s.log)
 	return nil
+}
+
+// loadSeed fills the store from the seed folder. No client can ask this gateway yet, so none sees a part of the seed.
+func (s *Server) loadSeed(ctx context.Context) error {
+	if s.cfg.Seed.IsEmpty() {
+		return nil
+	}
+	s.gateway.health.awaitStart(ctx, s.store) // separate servers start in any order
+	files, err := s.cfg.Seed.Load(ctx, seed.Target{
+		Store: s.gateway.store, Encryption: s.gateway.encryption, ObjectOwnership: s.cfg.ObjectOwnership,
+	})
+	if err == nil {
+		s.log.Info().Int("new_files", files).Msg("the seed is loaded")
+	}
+	return err
 }
 
 // startBackgroundTasks starts the goroutines that do the server's periodic work until ctx ends.

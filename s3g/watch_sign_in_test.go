@@ -28,7 +28,7 @@ func TestSignOnFailuresAndANewClientSecret(t *testing.T) {
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.Secure, cfg.AdminKey = "127.0.0.1:0", "", true, make([]byte, 32)
 	cfg.SingleSignOn = iam.SingleSignOn{ConfigURL: p.URL + "/typo" + path, ClientID: "store", ClientSecret: "first", Claim: "policy"}
 	p.Secret = "second"
-	s, err := s3g.Open(cfg, standalone.ClientOf(cluster), zerolog.Nop())
+	s, err := s3g.Open(t.Context(), cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

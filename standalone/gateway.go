@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"cmp"
+	"context"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/backup/gateway"
@@ -51,11 +52,11 @@ func (c *Cluster) localPeers() gateway.Peers {
 
 // openGateway starts the gateway, which serves S3 and also runs the backup and the replication. It then announces the
 // store, so that commands on this machine can find it.
-func (c *Cluster) openGateway(cfg gateway.Config, peers gateway.Peers) (err error) {
+func (c *Cluster) openGateway(ctx context.Context, cfg gateway.Config, peers gateway.Peers) (err error) {
 	cfg.CommandOM = c.OMAddress()
 	// A store that runs on copied folders must not write to the backup and the replicas of the original.
 	c.isolateIfStoreIsCopy(&cfg)
-	if c.s3g, err = gateway.Start(cfg, peers, c.log("s3g")); err != nil {
+	if c.s3g, err = gateway.Start(ctx, cfg, peers, c.log("s3g")); err != nil {
 		return err
 	}
 	c.onClose(c.s3g.Close)

@@ -131,14 +131,14 @@ func (m *clusterMember) startServers() {
 }
 
 // startGateway starts this machine's gateway, which serves S3 and also runs the backup service.
-func (m *clusterMember) startGateway() error {
+func (m *clusterMember) startGateway(ctx context.Context) error {
 	cfg, err := m.gatewayConfig()
 	if err != nil {
 		return err
 	}
 	m.watchSecretKey(m.Self.Host)
 	cfg.MayStop = m.mayStop
-	if err := m.c.openGateway(cfg, m.gatewayPeers()); err != nil {
+	if err := m.c.openGateway(ctx, cfg, m.gatewayPeers()); err != nil {
 		return err
 	}
 

@@ -98,7 +98,7 @@ func (f *oneFolder) checkSafeToStart() error {
 }
 
 // startGateway starts the S3 gateway, and takes precautions against the loss of the store's key files.
-func (f *oneFolder) startGateway() error {
+func (f *oneFolder) startGateway(ctx context.Context) error {
 	c := f.c
 	cfg, err := c.gatewayConfig(c.DataDir())
 	if err != nil {
@@ -108,7 +108,7 @@ func (f *oneFolder) startGateway() error {
 	// (SSE), and warn the operator if the key for the users' S3 secrets disappears.
 	f.markSSEKeyNeeded()
 	f.watchSecretKey()
-	if err := c.openGateway(cfg, c.localPeers()); err != nil {
+	if err := c.openGateway(ctx, cfg, c.localPeers()); err != nil {
 		return err
 	}
 

@@ -92,7 +92,7 @@ func (s *severalDisks) finishGrowthFromOneFolder(ctx context.Context) error {
 }
 
 // startGateway starts the S3 gateway, and a watch that warns the operator if the secret key disappears from the disks.
-func (s *severalDisks) startGateway() error {
+func (s *severalDisks) startGateway(ctx context.Context) error {
 	cfg, err := s.gatewayConfig()
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (s *severalDisks) startGateway() error {
 
 	const machineName = "this server" // for the text of the warning
 	s.watchSecretKey(machineName)
-	return s.c.openGateway(cfg, s.c.localPeers())
+	return s.c.openGateway(ctx, cfg, s.c.localPeers())
 }
 
 func (s *severalDisks) drainTime() time.Duration { return 0 }

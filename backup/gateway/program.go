@@ -22,7 +22,7 @@ func Program() daemon.Program {
 	}
 }
 
-func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
+func openService(ctx context.Context, c *conf.Config, traces trace.TracerProvider,
 	log zerolog.Logger) (daemon.Service, error) {
 	for _, name := range c.UnknownVariables("MINIO_") {
 		log.Warn().Msg(name + " has no effect on separate servers; docs/reference/configuration.md lists the settings")
@@ -47,5 +47,5 @@ func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	if err != nil {
 		return nil, err
 	}
-	return OpenSeparate(cfg, oms, log)
+	return OpenSeparate(ctx, cfg, oms, log)
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"errors"
 
 	"github.com/rs/zerolog"
@@ -22,7 +23,7 @@ type Separate struct {
 
 // OpenSeparate starts a gateway whose metadata servers (oms) run in separate processes. oms holds their addresses, each
 // of the form host:port.
-func OpenSeparate(cfg Config, oms []string, log zerolog.Logger) (*Separate, error) {
+func OpenSeparate(ctx context.Context, cfg Config, oms []string, log zerolog.Logger) (*Separate, error) {
 	network := rpc.ClientOptions{Key: cfg.AdminKey, Dial: cfg.Network.Dial}
 	// Let a majority of the oms say which cluster this is, because a single address may lead to another store.
 	omClient, err := omclient.New(oms, omclient.Options{Majority: true, RPC: network, Log: log})
@@ -38,7 +39,7 @@ func OpenSeparate(cfg Config, oms []string, log zerolog.Logger) (*Separate, erro
 		parts:    daemon.Closers{omClient.Close, nodes.Close, store.Close},
 	}
 	peers := Peers{Client: store, OMs: ombackup.AsSources(omClient.OMs()), OMAddresses: oms}
-	if s.Service, err = Start(cfg, peers, log); err != nil {
+	if s.Service, err = Start(ctx, cfg, peers, log); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	s.parts = append(s.parts, s.Service.Close) // parts close in reverse order, so the service stops first

@@ -3,6 +3,7 @@
 package gateway
 
 import (
+	"context"
 	"errors"
 
 	"github.com/rs/zerolog"
@@ -51,8 +52,8 @@ type Service struct {
 }
 
 // Start starts the backup service, and then the S3 server. The order matters during a restore, when objects are read
-// from the backup.
-func Start(cfg Config, peers Peers, log zerolog.Logger) (*Service, error) {
+// from the backup. ctx limits only the start.
+func Start(ctx context.Context, cfg Config, peers Peers, log zerolog.Logger) (*Service, error) {
 	settings := cfg.Backup
 	settings.Network = cfg.Network
 	settings.Memory = cfg.Memory
@@ -67,7 +68,7 @@ func Start(cfg Config, peers Peers, log zerolog.Logger) (*Service, error) {
 	}
 	peers.connectClientTo(backups)
 
-	server, err := s3g.Open(cfg.Config, peers.Client, log)
+	server, err := s3g.Open(ctx, cfg.Config, peers.Client, log)
 	if err != nil {
 		return nil, errors.Join(err, backups.Shutdown())
 	}

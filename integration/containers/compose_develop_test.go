@@ -28,13 +28,18 @@ func TestComposeDevelop(t *testing.T) {
 	port := fmt.Sprint(harness.Ports(t, 1)[0])
 	variables := codeBelow(t, developPage, "Start") +
 		strings.ReplaceAll(codeBelow(t, developPage, "Run two projects side by side"), "9978", port)
+	variables += codeBelow(t, developPage, "Start with your files")
 	c.write(".env", variables)
 	s3 := s3raw.New("http://127.0.0.1:" + port)
 	content := bytes.Repeat([]byte("content "), 10_000)
+	c.seed("uploads/first", content)
+	c.seed("uploads/deleted", content)
 
 	t.Log("the first request succeeds, without a retry")
 	c.run("up", "-d", "--no-build")
+	check(t, s3.Do(t.Context(), "GET", "/uploads/first", nil).Expect(http.StatusOK))
 	check(t, s3.Do(t.Context(), "PUT", "/uploads/key", content).Expect(http.StatusOK))
+	check(t, s3.Do(t.Context(), "DELETE", "/uploads/deleted", nil).Expect(http.StatusNoContent))
 	wantCount(t, c.run("exec", "-T", "om", "ozone", "admin", "datanode", "list"), "HEALTHY", 1)
 	wantCount(t, c.run("exec", "-T", "om", "mc", "anonymous", "get", "local/assets"), "is `download`", 1)
 
@@ -62,14 +67,21 @@ func TestComposeDevelop(t *testing.T) {
 	check(t, s3.Do(t.Context(), "GET", link[2], nil, "Host", link[1], "Accept-Language", "en").Expect(http.StatusOK))
 
 	t.Log("a reset removes what a test has written")
-	check(t, os.Mkdir(filepath.Join(filepath.Dir(c.file), "seed"), 0o755))
-	check(t, os.WriteFile(filepath.Join(filepath.Dir(c.file), "seed", "first"), content, 0o644))
-	c.shell(codeBelow(t, developPage, "Load files"))
 	snapshot, reset, _ := strings.Cut(codeBelow(t, developPage, "Reset between tests"), "\n")
 	c.shell(snapshot)
 	s3.MustPut(t, "/uploads/first", nil)
 	c.shell(reset)
 	s3.MustGet(t, "/uploads/first", content)
+
+	t.Log("a backup brings a file back")
+	home := strings.NewReplacer("~", t.TempDir())
+	backUp := home.Replace(codeBelow(t, "compose/README.md", "Back up"))
+	c.shell(backUp)
+	c.shell(home.Replace(codeBelow(t, "docs/guides/move-to-a-server.md", "Move from your laptop to a server")))
+	check(t, s3.Do(t.Context(), "DELETE", "/uploads/key", nil).Expect(http.StatusNoContent))
+	c.shell(strings.NewReplacer("mkdir", "test -d", "run --new /backup", "restore /backup --bucket uploads --prefix key").
+		Replace(backUp))
+	s3.MustGet(t, "/uploads/key", content)
 
 	t.Log("up works soon after a pause")
 	c.run("pause")
@@ -79,11 +91,14 @@ func TestComposeDevelop(t *testing.T) {
 		return out, err == nil
 	})
 
-	t.Log("other settings keep the data")
+	t.Log("other settings keep the data, and the seed adds only what is new")
+	c.seed("uploads/second", content)
 	c.write(".env", variables+"OZONE_REPLICATION_FACTOR=3\nOZONE_LOG_REQUESTS=true\n")
 	c.shell("printf 'MINIO_BROWSER=off\\nMINIO_DEFAULT_BUCKETS=third\\n' >> docker-config; docker-compose up -d")
 	check(t, s3.Do(t.Context(), "GET", "/uploads/key", nil).Expect(http.StatusOK))
 	check(t, s3.Do(t.Context(), "PUT", "/third/key", content).Expect(http.StatusOK))
+	s3.MustGet(t, "/uploads/second", content)
+	check(t, s3.Do(t.Context(), "GET", "/uploads/deleted", nil).Expect(http.StatusNotFound))
 	log = c.run("logs")
 	wantCount(t, log, "PutObject", 1)
 	wantCount(t, log, "MINIO_", 1)
@@ -112,6 +127,13 @@ func onlyLocalPagesMayUpload(t *testing.T, s3 *s3raw.Client) {
 			t.Errorf("%s: got %v, want 403 by the bucket's own rules", origin, got)
 		}
 	}
+}
+
+// seed adds a file to the folder "seed" of the project.
+func (c *compose) seed(name string, content []byte) {
+	file := filepath.Join(filepath.Dir(c.file), "seed", name)
+	check(c.t, os.MkdirAll(filepath.Dir(file), 0o755))
+	check(c.t, os.WriteFile(file, content, 0o644))
 }
 
 // shell runs a script in the folder of the project.

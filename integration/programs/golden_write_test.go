@@ -67,7 +67,10 @@ func (s *goldenStore) write(layout goldenLayout) {
 	}
 	var requests []string
 	for _, prefix := range []string{"tables", "log"} {
-		s.start(layout, "mini.om.marker.period=1h")
+		seed := s.TempDir()
+		check(s.T, os.Mkdir(seed+"/"+prefix+"-seeded", 0o755))
+		check(s.T, os.WriteFile(seed+"/"+prefix+"-seeded/file.txt", []byte("seeded"), 0o644))
+		s.start(layout, "mini.om.marker.period=1h", "mini.s3g.seed.dir="+seed)
 		bucket := "/" + prefix
 		requests = slices.Concat(requests, s.writeObjects(bucket+"-plain"), s.writeVersions(bucket+"-locked"),
 			s.writeSettings(bucket+"-settings"), s.writeHistory(bucket+"-plain"), s.writeIAM(prefix, bucket+"-plain"),

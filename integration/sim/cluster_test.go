@@ -241,7 +241,7 @@ func (c *cluster) startGateway(name string, p *process) {
 		c.startGatewayWithLongLeases(name, p, cfg)
 		return
 	}
-	s, err := gateway.OpenSeparate(cfg, addresses(c.oms, "9862"), c.log(name))
+	s, err := gateway.OpenSeparate(context.Background(), cfg, addresses(c.oms, "9862"), c.log(name))
 	c.must(err)
 	p.gateway, p.parts = s.Service, daemon.Closers{s.Close}
 }

@@ -178,7 +178,7 @@ type longLeases struct{ *omclient.Client }
 func (c *cluster) startGatewayWithLongLeases(name string, p *process, cfg gateway.Config) {
 	leader, nodes := c.connect(p, name, c.oms, true)
 	store := client.New(longLeases{leader}, nodes, client.DefaultConfig())
-	s, err := gateway.Start(cfg, gateway.Peers{Client: store, OMs: ombackup.AsSources(leader.OMs())}, c.log(name))
+	s, err := gateway.Start(context.Background(), cfg, gateway.Peers{Client: store, OMs: ombackup.AsSources(leader.OMs())}, c.log(name))
 	c.must(err)
 	p.gateway, p.parts = s, append(p.parts, store.Close, s.Close)
 }

@@ -72,11 +72,14 @@ type CreateBucketOptions struct {
 	ACL         *ACL   // nil: private
 	Ownership   string // see Bucket.ObjectOwnership
 	Documents   []Document
+	Seed        string // as in PutOptions
 }
 
 // CreateBucket creates a bucket.
 func (c *Client) CreateBucket(ctx context.Context, o CreateBucketOptions) (Bucket, error) {
-	resp, err := c.submitOnce(ctx, ompb.New(createBucketRequest(o)))
+	req := ompb.New(createBucketRequest(o))
+	req.Seed = []byte(o.Seed)
+	resp, err := c.submitOnce(ctx, req)
 	return bucketFrom(resp.GetBucket()), err
 }
 

@@ -41,6 +41,8 @@ type PutOptions struct {
 	// WriteOffset, if it is set, appends body to the object, which must have this size. With 0, the
 	// object may also be new. An existing object keeps its Meta and Protection.
 	WriteOffset *uint64
+	// Seed stands for a file of a seed. If om has seen this value before, the error is ozerr.PreconditionFailed.
+	Seed string
 	// Encryption describes the encryption of body, if it is encrypted. PutPart uses only the Salt.
 	Encryption *Encryption
 	// Finish is called once, after all of body is on the datanodes and before the key becomes
@@ -97,7 +99,7 @@ func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o Pu
 		return Object{}, err
 	}
 	failpoint.Hit("client/before-commit")
-	resp, err := c.commit(ctx, content, o, ompb.New(&ompb.CommitKey{
+	req := ompb.New(&ompb.CommitKey{
 		Ref:           bucketRefTo(ref.BucketRef),
 		Key:           ref.Key,
 		Size:          content.size,
@@ -116,7 +118,9 @@ func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o Pu
 		ModifiedNs:    toNS(o.Modified),
 		VersionId:     o.VersionID,
 		WriteOffset:   o.WriteOffset,
-	}))
+	})
+	req.Seed = []byte(o.Seed)
+	resp, err := c.commit(ctx, content, o, req)
 	if err != nil {
 		return Object{}, err
 	}

@@ -263,6 +263,9 @@ var keys = []Key{
 	{Name: "mini.s3g.root.secret.key", Kind: KindString, Default: "", Env: "OZONE_ROOT_SECRET_KEY", Secret: true,
 		IsPassword: true,
 		Doc:        "Secure mode: secret key of the administrator."},
+	{Name: "mini.s3g.seed.dir", Kind: KindString, Default: "",
+		Doc: "Folder whose files, as BUCKET/KEY, become objects before a gateway serves requests. " +
+			"Each file is seeded once, and replaces nothing."},
 	{Name: "mini.s3g.sigv2.enabled", Kind: KindBool, Default: "true",
 		Doc: "Accept requests and presigned URLs signed with AWS Signature Version 2."},
 	{Name: "mini.s3g.sse.c.over.http", Kind: KindBool, Default: "true",

@@ -8,7 +8,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net/http"
 	"sync"
 	"time"
 
@@ -19,9 +18,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/s3g/encryption"
-	"github.com/mini-ozone/mini-ozone/s3g/payload"
-	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
 // Finder returns where the log of a bucket goes, nil if it has none.
@@ -271,29 +267,9 @@ func (l *Log) dropLinesLocked(id batchID, size int, now time.Time) {
 	pending.nextAttempt = now.Add(l.interval)
 }
 
-// putLog stores an object of an access log. It belongs to the owner of the bucket, and gets the default
-// encryption.
+// putLog stores an object of an access log.
 func (s *Service) putLog(ctx context.Context, b client.Bucket, key string, content []byte) error {
-	ctx = client.WithCaller(ctx, b.Owner)
-	// This request is never sent. payload.Open, which computes the ETag and the checksum, needs one.
-	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "/", bytes.NewReader(content))
-	if err != nil {
-		return err
-	}
-	body, err := payload.Open(r, payload.Options{Algorithm: request.DefaultChecksum, MaxSize: request.MaxObject})
-	if err != nil {
-		return err
-	}
-	defer func() { _ = body.Close() }()
-	encrypter, err := s.encryption.NewEncrypter(ctx, encryption.DefaultEncryption(b))
-	if err != nil {
-		return err
-	}
-	_, err = s.store.PutObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(b.Name), Key: key}, encrypter.Reader(body),
-		client.PutOptions{
-			Meta:       client.Meta{Headers: map[string]string{"Content-Type": "text/plain"}},
-			Encryption: encrypter.Encryption(), ExpectedOwner: b.Owner,
-			Finish: func(int64) (client.Digests, error) { return encrypter.Digests(body) },
-		})
-	return err
+	return s.encryption.PutAsOwner(ctx, b, key, bytes.NewReader(content), client.PutOptions{
+		Size: int64(len(content)), Meta: client.Meta{Headers: map[string]string{"Content-Type": "text/plain"}},
+	})
 }

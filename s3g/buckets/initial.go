@@ -41,10 +41,14 @@ func (b Initial) CreateIfMissing(ctx context.Context, store storage.Buckets, obj
 	if _, err := store.GetBucket(ctx, client.S3Bucket(b.Name), anyOwner); err == nil {
 		return nil
 	}
+	return b.Create(ctx, store, objectOwnership, "" /* seed */)
+}
 
+// Create creates the bucket, unless it exists, or om has seen this value of client.CreateBucketOptions.Seed before.
+func (b Initial) Create(ctx context.Context, store storage.Buckets, objectOwnership, seed string) error {
 	// The bucket gets the same owner as if the administrator had created it through S3.
 	const owner = identity.Account
-	options := client.CreateBucketOptions{Volume: VolumeFor(owner), Bucket: b.Name, Owner: owner, S3: true}
+	options := client.CreateBucketOptions{Volume: VolumeFor(owner), Bucket: b.Name, Owner: owner, S3: true, Seed: seed}
 	if objectOwnership != authz.ObjectWriter { // which is the same as none
 		options.Ownership = objectOwnership
 	}
@@ -61,7 +65,7 @@ func (b Initial) CreateIfMissing(ctx context.Context, store storage.Buckets, obj
 
 	_, err = store.CreateBucket(client.WithCaller(ctx, owner), options)
 	exists := errors.Is(err, ozerr.BucketAlreadyExists) || errors.Is(err, ozerr.BucketAlreadyOwned)
-	if err != nil && !exists {
+	if err != nil && !exists && !errors.Is(err, ozerr.PreconditionFailed) {
 		return fmt.Errorf("create bucket %s: %w", b.Name, err)
 	}
 	return nil

@@ -143,6 +143,7 @@ type Store interface {
 	Cluster
 	iam.Store
 	SeenIAMVersion() uint64
+	ListSeeded(ctx context.Context, found func(digest string)) error
 	// Credential returns ozerr.UserNotFound if there is no active access key with that id.
 	Credential(ctx context.Context, accessKey string) (client.Credential, error)
 }

@@ -48,7 +48,7 @@ func TestRevokeOfRootSuspectsItUntilTheLastGatewayHasTheNewPassword(t *testing.T
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress = "127.0.0.1:0", ""
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "admin", "first-password"
-	forgotten, err := s3g.Open(cfg, a.operator().c, zerolog.Nop())
+	forgotten, err := s3g.Open(t.Context(), cfg, a.operator().c, zerolog.Nop())
 	a.operator().must(nil, err)
 	stop := sync.OnceFunc(func() { _ = forgotten.Close() })
 	defer stop()
