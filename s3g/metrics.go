@@ -122,7 +122,9 @@ func (g *gateway) count(o *request.Outcome) {
 		g.metrics.countRefusedForOverload()
 	}
 
-	operation.seconds.Observe(o.Took.Seconds())
+	if !o.IsStream() { // a stream lasts for as long as its client likes, which is no response time
+		operation.seconds.Observe(o.Took.Seconds())
+	}
 	g.metrics.sent.Add(float64(o.Sent))
 	if o.ContentLength > 0 { // -1 if unknown
 		g.metrics.received.Add(float64(o.ContentLength))

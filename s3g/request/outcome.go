@@ -191,6 +191,13 @@ func (o *Outcome) HasFailureStatus() bool {
 // IsOfConsole reports whether the request says that the web console has sent it. Any client can say so.
 func (o *Outcome) IsOfConsole() bool { return o.request.Header.Get(browser.ConsoleHeader) != "" }
 
+// IsStream reports whether the response was one without an end, such as that of "mc watch" or "mc admin trace". An
+// object can have the same content type, and is no such stream.
+func (o *Outcome) IsStream() bool {
+	canStream := o.Op == "ListenBucketNotification" || o.Op == "MinIOAdmin"
+	return canStream && o.request.Writer.Header().Get("Content-Type") == "text/event-stream"
+}
+
 // ClientHasGone reports whether the response has broken off because the client has disconnected or stopped reading.
 func (o *Outcome) ClientHasGone() bool {
 	isUnheard := o.request.Writer.Undelivered || o.request.Context().Err() != nil
