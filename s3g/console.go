@@ -20,9 +20,9 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 	if !g.cfg.Console || !reads {
 		return nil
 	}
-	// Any client may fetch the console's files, but only browsers are redirected from other URLs.
+	// Any client may fetch the console's files, but only browsers are redirected from other URLs, unless they ask.
 	isConsoleFile := strings.HasPrefix(r.URL.Path, console.Path)
-	if !isConsoleFile && !fromBrowser(r) {
+	if !isConsoleFile && !fromBrowser(r) && !asksForPage(r) {
 		return nil
 	}
 
@@ -40,7 +40,7 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 		return nil
 	}
 	domain := host[len(bucket)+len("."):]
-	return bucketPageIfRequested(r, "//"+domain, bucket)
+	return g.bucketPageIfRequested(r, "//"+domain, bucket)
 }
 
 // consolePageByPath returns the console, or a redirect to it, for a request whose host name has no bucket. It returns
@@ -59,18 +59,39 @@ func (g *gateway) consolePageByPath(r *http.Request, host string, isConsoleFile 
 	case r.URL.Path == "/" && r.URL.RawQuery == "":
 		return redirect(console.Path)
 	}
-	return bucketPageIfRequested(r, "", strings.Trim(r.URL.Path, "/")) // nil except for /BUCKET?browser
+	return g.bucketPageIfRequested(r, "", strings.Trim(r.URL.Path, "/")) // nil except for /BUCKET?browser
 }
 
 // bucketPageIfRequested redirects a request for a bucket with Ozone's parameter ?browser to the bucket's page in the
 // console. It returns nil for other requests. service is "//HOST" if the console has another host name than r, else "".
-func bucketPageIfRequested(r *http.Request, service, bucket string) http.Handler {
+func (g *gateway) bucketPageIfRequested(r *http.Request, service, bucket string) http.Handler {
 	query := r.URL.Query()
 	if !request.PlausibleBucket(bucket) || !query.Has("browser") {
 		return nil
 	}
 	page := url.Values{"bucket": {bucket}, "prefix": {query.Get("prefix")}}
-	return redirect(service + console.Path + "?" + page.Encode())
+	location := service + console.Path + "?" + page.Encode()
+	isConsoleHere := service == "" && (g.cfg.ConsoleAddress == "" || frontend.AtConsoleAddress(r.Context()))
+	if fromBrowser(r) || !isConsoleHere || len(location) > maxHead {
+		return redirect(location)
+	}
+	// Clients such as curl follow no redirect, and get the page itself, as in Ozone. Refresh is for a browser that we
+	// have not recognized, because the page takes the bucket from its URL.
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Refresh", "0; url="+location)
+		r = r.Clone(r.Context())
+		r.URL.Path = console.Path
+		g.console.ServeHTTP(w, r)
+	})
+}
+
+// asksForPage reports whether r has the parameter ?browser and no signature, which only a request for S3 would have.
+func asksForPage(r *http.Request) bool {
+	if r.Header["Authorization"] != nil || !strings.Contains(r.URL.RawQuery, "browser") {
+		return false
+	}
+	query := r.URL.Query()
+	return query.Has("browser") && !query.Has("X-Amz-Credential") && !query.Has("AWSAccessKeyId")
 }
 
 // toConsoleAddress returns the handler for a browser that looks for the console on the S3 port. Like MinIO, it

@@ -40,7 +40,11 @@ func TestConsoleRedirects(t *testing.T) {
 		{"GET /", "", []string{"User-Agent", mozilla, "Accept", html, "Authorization", "AWS a:b"}},
 		{"GET /?max-buckets=1", "", []string{"User-Agent", mozilla, "Accept", html}},
 		{"GET /bucket", "", []string{"User-Agent", mozilla, "Accept", html}},
-		{"GET /bucket?browser=true", "", nil},
+		{"GET /?browser=true", "//s3.example:9878/_console/?bucket=bucket&prefix=", []string{"Host", "bucket.s3.example:9878"}},
+		{"GET /bucket?browser=true", "", []string{"Authorization", "AWS a:b"}},
+		{"GET /bucket?browser=true&X-Amz-Credential=a", "", nil},
+		{"GET /bucket?browser=true&AWSAccessKeyId=a", "", nil},
+		{"GET /bucket/key?browser=true", "", nil},
 		{"GET /", "", []string{"User-Agent", mozilla, "Accept", html, "Host", "bucket.s3.example"}},
 		{"PUT /_console/k", "", []string{"Host", "bucket.s3.example"}},
 		{"GET /_console/k", "", []string{"Host", "bucket.s3.example"}},
@@ -55,6 +59,26 @@ func TestConsoleRedirects(t *testing.T) {
 		case (c.location == "") != (h.Get("X-Amz-Request-Id") != ""):
 			t.Errorf("%s %v: request id = %q, want one only without a redirect", c.op, c.header, h.Get("X-Amz-Request-Id"))
 		}
+	}
+}
+
+// As in Ozone, ?browser=true gives the page also to a client that is no browser and follows no redirect.
+func TestBucketPageForAnyClient(t *testing.T) {
+	_, url := serve(t, nil)
+	r, err := http.NewRequestWithContext(t.Context(), "GET", url+"/bucket?browser=true", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := http.DefaultTransport.RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer got.Body.Close()
+	if kind := got.Header.Get("Content-Type"); got.StatusCode != 200 || !strings.HasPrefix(kind, "text/html") {
+		t.Errorf("got %d %s, want 200 text/html", got.StatusCode, kind)
+	}
+	if refresh, want := got.Header.Get("Refresh"), "0; url=/_console/?bucket=bucket&prefix="; refresh != want {
+		t.Errorf("Refresh = %q, want %q", refresh, want)
 	}
 }
 
