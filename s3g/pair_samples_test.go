@@ -214,6 +214,8 @@ func accessScene() scene {
 			{name: "public-policy", do: "PUT /$b?policy", body: policy("Allow", "s3:GetObject"), short: true},
 			{name: "deny-uploads", do: "PUT /$b?policy", body: policy("Deny", "s3:PutObject")},
 			{name: "no-policy", do: "DELETE /$b?policy"},
+			{name: "share", do: "PUT /$b?ozone-shares&user=app&access=write&prefix=folder$n"},
+			{name: "unshare", do: "DELETE /$b?ozone-shares&user=app&prefix=folder1"},
 			{name: "public-acl", do: "PUT /$b?acl", header: public},
 			{name: "ownership", do: "PUT /$b?ownershipControls",
 				body: nested("OwnershipControls/Rule/ObjectOwnership", "BucketOwnerPreferred")},

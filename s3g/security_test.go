@@ -262,7 +262,7 @@ func want(row s3g.Route, s signing, c credential) []string {
 		return []string{"403 AccessForbidden", "400 BadRequest", "400 InvalidRequest"}
 	case row.Op == "ListSignInPages": // for people who have no credentials yet
 		return []string{"200 "}
-	case row.Op == "ListOwnRights" && expected == "403 AccessDenied" && (c.iam || c.name == "another user"): // needs no right
+	case (row.Op == "ListOwnRights" || row.Op == "ListOwnShares") && expected == "403 AccessDenied" && (c.iam || c.name == "another user"): // needs no right
 		return []string{"200 "}
 	case row.Op == "RedeemSignIn":
 		return []string{"400 InvalidRequest"}

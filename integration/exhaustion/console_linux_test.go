@@ -29,6 +29,17 @@ func consoleAttacks() map[string]attack {
 		// This store has only one disk. See also TestFloodOfDiskRemovals.
 		"ChangeDisks": always(post("/?ozone-disks&remove=/"+fill(20_000), "").refused(http.StatusBadRequest)),
 
+		"ListOwnShares": withBuckets(get("/?ozone-shares")),
+		"ListShares":    func(s *server) call { return get(s.publicBucket() + "?ozone-shares") },
+		"PutShare": func(s *server) call {
+			c := put(s.bucket()+"?ozone-shares&user=other&access=write&prefix="+fill(1000), "")
+			c.keys = s.newAdministrator() // as for other changes of settings, which have a daily limit
+			return c
+		},
+		"DeleteShare": func(s *server) call {
+			return remove(s.publicBucket() + "?ozone-shares&user=other&prefix=a").refused(http.StatusBadRequest)
+		},
+
 		"GetPublicAccess":  func(s *server) call { return get(s.publicBucket() + "?ozone-public&propose=Read") },
 		"SetBucketQuota":   func(s *server) call { return document(s.bucket()+"?ozone-quota", `{"QuotaBytes":1}`) },
 		"SetBucketHistory": func(s *server) call { return document(s.bucket()+"?ozone-history", `{"WindowSeconds":2592000}`) },

@@ -167,8 +167,8 @@ func (a *Control) allowUpload(r *request.Request, resource *request.Resource) er
 // These properties were authorized for the upload's initiator. But an upload of an IAM user belongs to the whole
 // account, so another IAM user, with fewer rights, can continue it.
 func (a *Control) allowUploadProperties(r *request.Request, resource *request.Resource, upload *client.Upload) error {
-	// Initiator is empty if the owner is a user outside IAM. Only that same user can continue the upload.
-	isInitiator := upload.Initiator == "" || upload.Initiator == r.Initiator()
+	// Initiator is empty or viaShare if the owner is a user outside IAM. Only that same user can continue the upload.
+	isInitiator := upload.Initiator == "" || upload.Initiator == viaShare || upload.Initiator == r.Initiator()
 
 	// The initiator was checked when the upload began. But if the initiator now uses limited credentials, such as a
 	// session with its own policy, those may have fewer rights than the credentials that were checked.
@@ -277,6 +277,9 @@ func (a *Control) uploadAsObject(r *request.Request, resource *request.Resource,
 	}
 	if err != nil {
 		return nil, err
+	}
+	if upload.Initiator == viaShare {
+		upload.Owner = bucketOwner // the initiator has only the rights of the share, for as long as that lasts
 	}
 	return &client.Object{
 		Key: upload.Key, Owner: upload.Owner, Bucket: client.Bucket{Owner: bucketOwner},

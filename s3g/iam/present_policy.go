@@ -189,6 +189,31 @@ func (s *State) userARN(permanentID string) string {
 	return ""
 }
 
+// UserOfPrincipal returns the name of the user whom a principal means in a result of PolicyWithCurrentNames. If that
+// user has been deleted, the name is the one in the policy, which for a user of IAM is the unique id.
+func (d *Directory) UserOfPrincipal(ctx context.Context, value string) (name string, exists bool, err error) {
+	state, err := d.Newest(ctx)
+	if err != nil {
+		return "", false, err
+	}
+	principal, _ := authz.NamedEntity("AWS", value)
+	id := principal.String()
+	if principal.Kind != authz.Owner {
+		if id, err = d.resolve(ctx, state, principal); err != nil {
+			return "", false, err
+		}
+	}
+	if arn := state.userARN(id); arn != "" {
+		return nameWithoutPath(entityOf(arn)), true, nil
+	}
+	name = nameWithoutPath(principal)
+	user, err := d.Find(ctx, state, User, name)
+	if HasCode(err, "NoSuchEntity") {
+		return name, false, nil
+	}
+	return name, err == nil && user.permanentID().String() == id, err
+}
+
 // responseFields is Identity.responseFields with the present text of a role's trust policy.
 func (c *call) responseFields(i *Identity, complete bool) (fields, error) {
 	trust, err := c.dir.withPresentNames(c.ctx, []byte(i.Trust), i.Trusted, maxTrust-policySize(i.Trust))

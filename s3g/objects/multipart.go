@@ -40,6 +40,9 @@ func (s *Service) CreateMultipartUpload(w http.ResponseWriter, r *request.Reques
 	}
 	o := client.UploadOptions{Meta: meta, Protection: protection, ExpectedOwner: r.ExpectedOwner(on),
 		Initiator: r.Initiator()}
+	if err := s.Access.HandOverUpload(r, on, &o); err != nil {
+		return err
+	}
 	if o.ChecksumAlgorithm, o.ChecksumType, err = uploadChecksum(r.Header); err != nil {
 		return err
 	}

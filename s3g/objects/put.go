@@ -33,6 +33,9 @@ func (s *Service) storeObject(response http.Header, r *request.Request, resource
 	if err != nil {
 		return client.Object{}, err
 	}
+	if err := s.Access.HandOver(r, resource, &options.Protection); err != nil {
+		return client.Object{}, err
+	}
 	encrypter, err := s.Encryption.WriteEncrypter(r, resource)
 	if err != nil {
 		return client.Object{}, err

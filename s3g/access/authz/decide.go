@@ -67,6 +67,7 @@ type Question struct {
 
 	someRequest        bool   // the question is that of MayBeAllowed
 	prefix             string // the argument of MayBeAllowed
+	knowsPrefix        bool   // even so, s3:prefix has its real value
 	ignorePublicPolicy bool   // public statements of the bucket policy do not count
 	own                Budget
 	cachedAction       string // in lower case, once it is needed
@@ -239,12 +240,12 @@ func (q *Question) lacksConsentToTagOrShare(bucketAllow *statement) bool {
 
 // whyAllowIgnored returns why an Allow of the bucket policy has no effect, "" if it has one. It has no effect
 // if the policy is public and the bucket restricts public policies, or if the object does not
-// belong to the owner of the bucket.
+// belong to the owner of the bucket, and is in no folder that is shared with the caller.
 func (q *Question) whyAllowIgnored(n need) string {
 	switch {
 	case q.publicPolicyIsRestricted():
 		return "the policy is public, which the bucket restricts to its owner"
-	case n.ofObject() && q.objectOwner() != q.Bucket.Owner:
+	case n.ofObject() && q.objectOwner() != q.Bucket.Owner && !q.IsInSharedFolder():
 		return "the policy does not speak for the owner of the object"
 	}
 	return ""

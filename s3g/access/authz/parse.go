@@ -169,6 +169,11 @@ func statementList(doc *node) ([]field, error) {
 // parseStatement parses and checks one statement of a policy of the given kind. hasVariables says whether the policy's
 // version supports ${…} variables.
 func parseStatement(object *node, kind policyKind, hasVariables bool) (statement, error) {
+	// A shared folder must mean the same in a policy of any version, and its name may need escapes such as ${*}.
+	if !kind.ofIAM && hasShareSid(object) {
+		kind.minio = false
+		hasVariables = true
+	}
 	stmt := statement{inIAMPolicy: kind.ofIAM, minio: kind.minio}
 	if object.kind != jsonObject {
 		return stmt, malformed("Invalid policy syntax.")

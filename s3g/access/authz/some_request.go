@@ -39,7 +39,9 @@ func (q *Question) askAboutSomeRequest(prefix string) {
 // belongs to an Allow, and false for a Deny.
 func (c *condition) holdsForSomeRequest(q *Question, inAllow bool) bool {
 	// Keys such as aws:username are the same in all requests of the caller, so the exact answer is known.
-	if strings.HasPrefix(c.key, "aws:") && isFixedForCaller(c.key) {
+	describesCaller := strings.HasPrefix(c.key, "aws:") && isFixedForCaller(c.key)
+	isKnownPrefix := q.knowsPrefix && plainKeyName(c.key) == "s3:prefix"
+	if describesCaller || isKnownPrefix {
 		return c.holdsFor(q.ConditionKeys.Values(c.key), q, inAllow)
 	}
 
