@@ -47,6 +47,7 @@ func TestConsole(t *testing.T) {
 	t.Run("media", func(t *testing.T) { sharedMedia(t, ctx) })
 	t.Run("many buckets", func(t *testing.T) { consoleManyBuckets(t, ctx) })
 	t.Run("access", func(t *testing.T) { consoleAccess(t, ctx) })
+	t.Run("shared folder", func(t *testing.T) { consoleSharedFolder(t, ctx) })
 	t.Run("moved", func(t *testing.T) { consoleMoved(t, ctx) })
 	t.Run("replication", func(t *testing.T) { consoleReplication(t, ctx) })
 	t.Run("disks", func(t *testing.T) { consoleDisks(t, ctx) })

@@ -6,6 +6,7 @@ import { h, icon, onReturn } from './dom.js';
 import { redraw } from './fold.js';
 import { briefHealth } from './health.js';
 import { endpoint } from './s3.js';
+import { sharedWithUser } from './shared_folders.js';
 
 const healthInterval = 10_000; // milliseconds between two updates
 const healthPatience = 1000; // milliseconds for which the buckets wait, so that they do not move when the health comes
@@ -15,9 +16,9 @@ export async function homePage(app, { prefix = '', after = '' }, signal) {
   const view = { prefix, after, showsAll: Boolean(after) };
   const buckets = livePart(signal, async () => {
     try {
-      const found = await readBuckets(app, view, signal);
+      const [found, shared] = await Promise.all([readBuckets(app, view, signal), sharedWithUser(app, '', signal)]);
       const needsFirstBucket = found?.length === 0 && !prefix && !after && app.may('s3:CreateBucket');
-      const content = [connection(app, found, needsFirstBucket), await bucketList(app, found, view)];
+      const content = [connection(app, found, needsFirstBucket), shared, await bucketList(app, found, view)];
       return { content, folded: JSON.stringify(found) };
     } catch (error) {
       return { content: !signal.aborted && [h('h1', {}, 'Buckets'), app.explain(error)] };

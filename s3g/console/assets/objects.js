@@ -7,6 +7,7 @@ import { ObjectList } from './object_list.js';
 import { isPublic, publicAccess, publicBadge, publicDialog } from './public_access.js';
 import { settingsPageActions } from './rights.js';
 import { endpoint } from './s3.js';
+import { shareDialog, sharedWithUser } from './shared_folders.js';
 import { undoDialog } from './undo.js';
 
 export async function objectsPage(app, page, signal) {
@@ -17,7 +18,15 @@ export async function objectsPage(app, page, signal) {
   if (app.secure && app.may('s3:GetBucketPolicy')) {
     view.access = await publicAccess(app.s3, bucket, prefix).catch(() => null);
   }
-  [view.versioning] = await Promise.all([app.s3.versioning(bucket).catch(() => ''), view.list.open()]);
+  try {
+    [view.versioning] = await Promise.all([app.s3.versioning(bucket).catch(() => ''), view.list.open()]);
+  } catch (error) {
+    // The links above a shared folder lead to pages that its user cannot list.
+    const shared = error.code === 'AccessDenied' && await sharedWithUser(app, bucket, signal);
+    if (!shared) throw error;
+    return [h('div', { class: 'head' }, crumbs(app, bucket, prefix)),
+      h('p', { class: 'bar dim' }, 'You do not have permission to list this folder.'), shared];
+  }
   if (signal.aborted) return [];
   onReturn(() => {
     const atRest = ['done', 'failed'].includes(view.list.state); // a search that the user has stopped stays so
@@ -77,6 +86,8 @@ function toolbar(view) {
   const actions = h('div', { class: 'folder-actions' },
     view.versioning && app.may('s3:ListBucketVersions') && h('label', { class: 'choice' }, deleted, 'Show deleted'),
     !app.visitor && tool('plug', 'Connect', () => connect(app, bucket)),
+    prefix !== '' && view.access && app.may('s3:PutBucketPolicy') &&
+      tool('group', 'Share with…', () => guard(() => shareDialog(app, bucket, prefix))),
     view.access && app.may('s3:PutBucketPolicy') &&
       tool('globe', 'Public access…', () => guard(() => publicDialog(app, bucket, prefix))),
     app.may('ozone:Undo') && tool('undo', 'Undo…', () => undoDialog(app, bucket, prefix)),

@@ -17,9 +17,10 @@ func NewCommand(s *cli.Session) *cobra.Command {
   ozone s3 getsecret -u alice
   ozone s3 user list
   ozone s3 explain --user alice --action s3:GetObject --resource bucket1/key
+  ozone s3 share bucket1/reports --user alice
   ozone s3 path bucket1
   ozone s3 import --from http://minio:9000 --access-key minioadmin`,
-		newS3PathCommand(s), newImportCommand(s), newUserCommand(s), newExplainCommand(s),
+		newS3PathCommand(s), newImportCommand(s), newUserCommand(s), newExplainCommand(s), newShareCommand(s),
 		newGetSecretCommand(s), newSetSecretCommand(s), newRevokeSecretCommand(s))
 }
 
