@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
@@ -74,6 +75,7 @@ func TestFirstSecureStartGivesObjectsToTheOwnersOfTheirBuckets(t *testing.T) {
 	for _, acl := range []string{"private", "bucket-owner-full-control", "public-read"} {
 		m.want(200, "writer", "PUT", "/assets/acl-"+acl, "content", "X-Amz-Acl", acl)
 	}
+	m.want(200, "carol", "PUT", "/assets/granted", "content", "X-Amz-Grant-Read", "id="+identity.CanonicalID("writer"))
 	m.want(200, "", "PUT", "/assets/unsigned", "content", "X-Amz-Acl", "private")
 	upload, err := m.want(200, "writer", "POST", "/assets/parts?uploads", "", "X-Amz-Acl", "private").UploadID()
 	if err != nil {
@@ -84,7 +86,7 @@ func TestFirstSecureStartGivesObjectsToTheOwnersOfTheirBuckets(t *testing.T) {
 	m.secure()
 	m.want(200, "owner", "POST", "/assets/parts?uploadId="+upload, string(s3raw.CompleteBody([]string{part.ETag()})))
 	for _, key := range []string{
-		"plain", "plain?versionId=" + older, "acl-private", "acl-bucket-owner-full-control", "unsigned", "parts",
+		"plain", "plain?versionId=" + older, "acl-private", "acl-bucket-owner-full-control", "granted", "unsigned", "parts",
 	} {
 		m.want(200, "owner", "GET", "/assets/"+key, "")
 		m.want(403, "writer", "GET", "/assets/"+key, "")
@@ -98,6 +100,16 @@ func TestFirstSecureStartGivesObjectsToTheOwnersOfTheirBuckets(t *testing.T) {
 			t.Errorf("%s: got %s, want no trace of the writer", path, got)
 		}
 	}
+
+	t.Log("the objects follow the bucket to its next owner")
+	change := client.BucketChange{Owner: "writer"}
+	if _, err := standalone.ClientOf(m.Cluster).SetBucket(t.Context(), client.S3Bucket("assets"), change, ""); err != nil {
+		t.Fatal(err)
+	}
+	m.restart(ozonetest.Secure()) // the gateway may have cached the bucket
+	m.want(200, "writer", "GET", "/assets/plain", "")
+	m.want(403, "owner", "GET", "/assets/plain", "")
+	m.want(200, "", "GET", "/assets/public/logo", "")
 }
 
 func TestFirstSecureStartCoversTheHistory(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -88,7 +89,7 @@ func TestRestoreRecordsEveryBlockThatTheBackupLacks(t *testing.T) {
 func TestRestoredStoreIsATrialThatTrustsNothingOfItsOriginal(t *testing.T) {
 	tx := emptyTables(t)()
 	table.Nodes.Put(tx, []byte("old"), &ompb.NodeInfo{})
-	table.TokenKeys.Put(tx, []byte("old"), &ompb.SetTokenKeys{})
+	table.TokenKeys.Put(tx, []byte("token-keys"), &ompb.SetTokenKeys{Keys: []*ompb.SealedTokenKey{{Id: 1}}})
 	table.Containers.Put(tx, table.U64(1), &ompb.ContainerInfo{Id: 1, State: dnpb.ContainerState_OPEN,
 		Nodes: []string{"old"}, Preserved: true, Encoding: ompb.Scheme{Data: 2, Parity: 1}.Encoding()})
 	attacked := time.Unix(100, 0)
@@ -98,7 +99,8 @@ func TestRestoredStoreIsATrialThatTrustsNothingOfItsOriginal(t *testing.T) {
 	wantEqual(t, "paused", info.GetPaused(), true)
 	wantEqual(t, "time of the attack", info.GetAttackedNs(), attacked.UnixNano())
 	wantEqual(t, "has the old datanode", table.Nodes.Get(tx, []byte("old")) != nil, false)
-	wantEqual(t, "has the old keys for tokens", table.TokenKeys.Get(tx, []byte("old")) != nil, false)
+	wantEqual(t, "has the old keys for tokens", len(state.TokenKeys(tx)) > 0, false)
+	wantEqual(t, "has run in secure mode", state.HasRunSecurely(tx), true)
 	backupNode := table.Nodes.Get(tx, []byte(ompb.BackupNode))
 	wantEqual(t, "state of the backup's datanode", backupNode.GetOpState(), string(ompb.InMaintenance))
 	container := table.Containers.Get(tx, table.U64(1))

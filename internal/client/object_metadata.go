@@ -39,6 +39,7 @@ type ObjectInfo struct {
 	ETag              string // hex, no quotes; "-N" suffix for multipart
 	Created, Modified time.Time
 	Owner             string
+	FollowsBucket     bool // Owner is "", and the object belongs to whoever owns its bucket
 	Meta              Meta
 	Checksums         []Checksum
 	Replication       string
@@ -150,17 +151,18 @@ func conditionTo(c Condition) *ompb.Condition {
 
 func infoFrom(k *ompb.KeyInfo) ObjectInfo {
 	return ObjectInfo{
-		Key:         k.GetKey(),
-		Size:        int64(k.GetSize()),
-		ETag:        k.GetEtag(),
-		Created:     fromNS(k.GetCreatedNs()),
-		Modified:    fromNS(k.GetModifiedNs()),
-		Owner:       k.GetOwner(),
-		Meta:        metaFrom(k.GetMeta()),
-		Checksums:   mapSlice(k.GetChecksums(), checksumFrom),
-		Replication: k.GetReplication(),
-		VersionID:   k.GetVersionId(),
-		ACL:         aclFrom(k.GetAcl()),
+		Key:           k.GetKey(),
+		Size:          int64(k.GetSize()),
+		ETag:          k.GetEtag(),
+		Created:       fromNS(k.GetCreatedNs()),
+		Modified:      fromNS(k.GetModifiedNs()),
+		Owner:         k.GetOwner(),
+		FollowsBucket: k.FollowsBucket(),
+		Meta:          metaFrom(k.GetMeta()),
+		Checksums:     mapSlice(k.GetChecksums(), checksumFrom),
+		Replication:   k.GetReplication(),
+		VersionID:     k.GetVersionId(),
+		ACL:           aclFrom(k.GetAcl()),
 	}
 }
 

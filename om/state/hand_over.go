@@ -10,8 +10,6 @@ import (
 	"iter"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -91,7 +89,7 @@ func (c *call) handOverObjects(r *ompb.HandOverObjects) (*ompb.Response, error) 
 	for _, row := range r.Rows {
 		if row.Table == ompb.InUploads {
 			if upload := table.Uploads.Get(c.tx, row.Key); upload != nil {
-				upload.Acl = handOverACL(upload.Acl, upload.Owner, row.Owner)
+				upload.Acl = handOverACL(upload.Acl, row.Owner)
 				upload.Owner = row.Owner
 				table.Uploads.Put(c.tx, row.Key, upload)
 			}
@@ -100,31 +98,21 @@ func (c *call) handOverObjects(r *ompb.HandOverObjects) (*ompb.Response, error) 
 		versions := versionTable(row.Table)
 		if version := versions.Brief(c.tx, row.Key); version != nil {
 			version.Writer = ompb.UserName(version.MadeCurrentBy()) // an undo by user still finds the writer
-			version.Acl = handOverACL(version.Acl, version.Owner, row.Owner)
-			version.Owner = row.Owner
+			version.Acl = handOverACL(version.Acl, row.Owner)
+			version.Owner = "" // see KeyInfo.FollowsBucket
 			versions.Change(c.tx, row.Key, version)
 		}
 	}
 	return nil, nil
 }
 
-// handOverACL returns acl with the former owner's grants passed to the heir. It returns nil if that leaves the object
-// private.
-func handOverACL(acl *ompb.ACL, former, heir string) *ompb.ACL {
-	if acl == nil {
+// handOverACL returns the ACL with which heir gets an object, or nil if it is private. Only the grants to groups stay,
+// such as public-read: the others are one made-up name's gifts to another.
+func handOverACL(acl *ompb.ACL, heir string) *ompb.ACL {
+	toGroups := slices.DeleteFunc(acl.GetGrants(), func(g *ompb.Grant) bool { return g.Uri == "" })
+	if len(toGroups) == 0 {
 		return nil
 	}
-	passed := &ompb.ACL{Owner: heir}
-	for _, grant := range acl.Grants {
-		if grant.Id == identity.CanonicalID(ompb.UserName(former)) {
-			grant.Id = identity.CanonicalID(heir)
-		}
-		if !slices.ContainsFunc(passed.Grants, func(g *ompb.Grant) bool { return proto.Equal(g, grant) }) {
-			passed.Grants = append(passed.Grants, grant)
-		}
-	}
-	if !slices.ContainsFunc(passed.Grants, func(g *ompb.Grant) bool { return g.Id != identity.CanonicalID(heir) }) {
-		return nil
-	}
-	return passed
+	toHeir := &ompb.Grant{Id: identity.CanonicalID(heir), Permission: "FULL_CONTROL"}
+	return &ompb.ACL{Grants: slices.Insert(toGroups, 0, toHeir)}
 }

@@ -28,8 +28,11 @@ func (c *call) setTokenKeys(r *ompb.SetTokenKeys) (*ompb.Response, error) {
 	return nil, nil
 }
 
-// HasRunSecurely reports whether the store has ever served clients in secure mode, which needs token keys.
-func HasRunSecurely(tx *table.Txn) bool { return table.TokenKeys.Has(tx, []byte(tokenKeysRow)) }
+// HasRunSecurely reports whether the store has ever had a leader in secure mode, which makes token keys. A store that
+// was restored below feature level 6 lacks their row, but has the secrets of its users.
+func HasRunSecurely(tx *table.Txn) bool {
+	return table.TokenKeys.Has(tx, []byte(tokenKeysRow)) || len(SealedSecrets(tx)) > 0
+}
 
 // ForgetTokenKeys removes the token keys, but keeps their row for HasRunSecurely.
 func ForgetTokenKeys(tx *table.Txn) {

@@ -22,6 +22,10 @@ func (v *KeyInfo) SameObject(w *KeyInfo) bool {
 // MadeCurrentBy returns the actor who has made a version the current one.
 func (v *KeyInfo) MadeCurrentBy() string { return cmp.Or(v.Writer, v.Owner) }
 
+// FollowsBucket reports whether a version has a writer but no owner of its own, as after the first secure start. It
+// belongs to whoever owns its bucket.
+func (v *KeyInfo) FollowsBucket() bool { return v.GetOwner() == "" && v.GetWriter() != "" }
+
 // Author returns the actor who first added a version to its key. MadeCurrentBy can name another actor if an undo, or
 // the removal of newer versions, has made the version current again.
 func (v *KeyInfo) Author() string { return cmp.Or(v.AddedBy, v.MadeCurrentBy()) }

@@ -24,6 +24,8 @@ func OwnerIn(b client.Bucket, o *client.ObjectInfo) string {
 		return b.Owner
 	case o.ACL != nil && o.ACL.Owner != "":
 		return o.ACL.Owner
+	case o.FollowsBucket:
+		return b.Owner
 	}
 	return o.Owner
 }
