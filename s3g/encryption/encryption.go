@@ -28,6 +28,8 @@ import (
 type MasterKeys struct {
 	// ClusterKeys encrypt the data keys of SSE-S3. Without them, requests for SSE-S3 return 501.
 	ClusterKeys *sse.Keyring
+	// WhyNoKeys replaces the advice in that error, for a gateway that is not the store's own.
+	WhyNoKeys string
 	// ClusterKeysFile must keep the ClusterKeys for the next start; "" if the gateway need not watch a file.
 	ClusterKeysFile string
 	// KMS encrypts the data keys of SSE-KMS. Without it, requests for aws:kms return 501, unless StaticKMS lets
@@ -387,6 +389,9 @@ func SetManagedEncryptionHeaders(h http.Header, e *client.Encryption) {
 
 // checkSupportsSSES3 returns an error if the gateway does not support SSE-S3.
 func (k *Service) checkSupportsSSES3() error {
+	if k.cfg.ClusterKeys == nil && k.cfg.WhyNoKeys != "" {
+		return s3err.NotImplemented.With(k.cfg.WhyNoKeys)
+	}
 	if k.cfg.ClusterKeys == nil {
 		return s3err.NotImplemented.With("The receiving store has no key for server-side encryption. " +
 			"Make one with: echo k1:$(openssl rand -base64 32). Keep a copy, and restart the server with the key in " +

@@ -220,14 +220,15 @@ func (r *restoring) temporaryStoreSettings(address string, point *backup.Loaded,
 
 // settingsWith returns settings for servers in this process. It starts from the defaults and values, because the user's
 // settings may name the files and ports of a running store. It copies only what objects need: the backup's password,
-// the trusted CA certificates, and the access to Vault.
+// the trusted CA certificates, the ownership in new buckets, and the access to Vault.
 func (r *restoring) settingsWith(values map[string]string) (*conf.Config, error) {
 	given, err := r.OutgoingConfig()
 	if err != nil {
 		return nil, err
 	}
-	values["mini.backup.password"] = given.String("mini.backup.password")
-	values[authorities.Setting] = given.String(authorities.Setting)
+	for _, key := range []string{"mini.backup.password", authorities.Setting, "mini.s3g.object.ownership.default"} {
+		values[key] = given.String(key)
+	}
 	for _, key := range conf.Keys() {
 		isVaultString := strings.HasPrefix(key.Name, "mini.s3g.kms.vault.") && key.Kind == conf.KindString
 		if isVaultString && given.IsSet(key.Name) {

@@ -17,8 +17,11 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -40,7 +43,15 @@ func (r *restoring) withOwnGateway(ctx context.Context, point *backup.Loaded, us
 	if err != nil {
 		return err
 	}
+	if err := r.checkRunningStoreFits(state, baseOf(point)); err != nil {
+		return err
+	}
 	cfg.ClusterKeys = r.keysOf(state.Gateways, point)
+	hasKeys := func(gateway *ompb.AnnounceGateway) bool { return len(gateway.EncryptionKeys) > 0 }
+	if slices.ContainsFunc(state.Gateways, hasKeys) {
+		cfg.WhyNoKeys = "This command needs the key with which the store encrypts, and a secure store needs another " +
+			"than the demo key. Give it the store's OZONE_SSE_KEYS, or use --endpoint."
+	}
 	cfg.StaticKMS = !slices.ContainsFunc(state.Gateways, (*ompb.AnnounceGateway).GetHasVault)
 	gateway, err := s3g.Handler(cfg, r.running.Client, zerolog.Nop())
 	if err != nil {
@@ -67,12 +78,21 @@ func (r *restoring) withOwnGateway(ctx context.Context, point *backup.Loaded, us
 	err = use(s3import.Endpoint{
 		URL: "http://localhost", AccessKey: identity.Account, SecretKey: "unchecked", Transport: transport,
 	})
-	hasKeys := func(gateway *ompb.AnnounceGateway) bool { return len(gateway.EncryptionKeys) > 0 }
-	if err != nil && cfg.ClusterKeys == nil && slices.ContainsFunc(state.Gateways, hasKeys) {
-		fmt.Fprintln(r.Err, "Note: to restore encrypted objects, this command needs the store's OZONE_SSE_KEYS, "+
-			"or else --endpoint.")
-	}
 	return errors.Join(err, server.Close())
+}
+
+// checkRunningStoreFits keeps the objects of a secure store out of whatever other store happens to run here.
+func (r *restoring) checkRunningStoreFits(running *ompb.BackupState, base *backuppb.Point) error {
+	isOriginal := running.Cluster == base.Cluster
+	address := cli.ForPeople(r.running.om)
+	switch {
+	case base.Secure && (!isOriginal || !r.running.isSecure):
+		return ozerr.New(ozerr.InvalidRequest, "nothing was restored, because the store at %s is not the secure store "+
+			"of this backup: start that one, choose it with --om, or name any store with --endpoint", address)
+	case !isOriginal:
+		fmt.Fprintf(r.Err, "Note: the objects go to the store at %s, which is not the one of this backup.\n", address)
+	}
+	return nil
 }
 
 // keysOf returns encryption keys whose first one is that with which all the gateways encrypt, or nil. With any other

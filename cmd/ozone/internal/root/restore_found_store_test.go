@@ -48,6 +48,29 @@ func TestRestoreOfObjectsNeedsNoEndpoint(t *testing.T) {
 	d.wantStatus("/rescued/a/plain", http.StatusForbidden)
 }
 
+func TestObjectsOfASecureStoreGoToNoOtherStoreByThemselves(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	d := newBadDay(t, ozonetest.Secure())
+	d.secrets["alice"] = d.store.Secret(t, "alice")
+	d.put("/photos", "")
+	d.put("/photos/private", "meow")
+	d.backUp()
+	d.delete("/photos/private")
+
+	other := newBadDay(t, ozonetest.Secure())
+	other.repository = d.repository
+	other.restoreWithAdminKey("--prefix", "").wantFailure(t, "INVALID_REQUEST nothing was restored")
+
+	if err := d.store.Close(); err != nil {
+		t.Fatal(err)
+	}
+	d.store = ozonetest.Start(t, ozonetest.DataDir(d.dir), ozonetest.Set("ozone.security.enabled", "false"))
+	d.ozone(t.Context(), "alice", "--om", d.store.OMAddress(), "backup", "restore", d.repository, "--bucket", "photos",
+		"--prefix", "").wantFailure(t, "INVALID_REQUEST nothing was restored")
+	d.wantStatus("/photos/private", http.StatusNotFound)
+}
+
 // The keys of a restore point need not be those with which the store encrypts now.
 func TestRestoreEncryptsOnlyAsTheStoreWould(t *testing.T) {
 	testenv.Medium(t)
@@ -70,7 +93,8 @@ func TestRestoreEncryptsOnlyAsTheStoreWould(t *testing.T) {
 			d.secrets["alice"] = d.store.Secret(t, "alice")
 
 			r := d.restoreWithAdminKey("--prefix", "")
-			r.wantFailure(t, "Note: to restore encrypted objects, this command needs the store's OZONE_SSE_KEYS")
+			r.wantFailure(t, "IMPORT_INCOMPLETE 1 object")
+			wantContains(t, r.out, "Give it the store's OZONE_SSE_KEYS")
 			d.wantContent("/photos/plain", "meow")
 			d.wantStatus("/photos/secret", http.StatusNotFound)
 			if c.after == current {
