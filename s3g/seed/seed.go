@@ -36,24 +36,22 @@ type Folder struct {
 const setting = "mini.s3g.seed.dir"
 
 // FromConf checks the entries of the configured folder, if there is one.
-func FromConf(settings *conf.Config) (Folder, error) {
+func FromConf(settings *conf.Config) (_ Folder, err error) {
+	defer func() { err = explain(err) }()
 	dir, err := datafolder.ParseOne(settings.String(setting))
-	if err != nil {
-		return Folder{}, fmt.Errorf("seed: %w", err)
-	}
-	if dir == "" {
-		return Folder{}, nil
+	if err != nil || dir == "" {
+		return Folder{}, err
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
-		return Folder{}, fmt.Errorf("seed: %w", err)
+		return Folder{}, err
 	}
 	if info.Mode()&fs.ModeCharDevice != 0 { // Compose cannot leave out a mount, so without a folder it mounts /dev/null
 		return Folder{}, nil
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return Folder{}, fmt.Errorf("seed: %w", err)
+		return Folder{}, err
 	}
 	folder := Folder{dir: dir}
 	for _, entry := range entries {
@@ -64,12 +62,12 @@ func FromConf(settings *conf.Config) (Folder, error) {
 		info, err := os.Stat(filepath.Join(dir, name))
 		switch {
 		case err != nil:
-			return Folder{}, fmt.Errorf("seed: %w", err)
+			return Folder{}, err
 		case !info.IsDir():
-			return Folder{}, fmt.Errorf("seed: the file %q is in no bucket: move it into a folder such as %q",
+			return Folder{}, fmt.Errorf("the file %q is in no bucket: move it into a folder such as %q",
 				filepath.Join(dir, name), filepath.Join(dir, "bucket1"))
 		case !buckets.ValidName(name):
-			return Folder{}, fmt.Errorf("seed: the folder %q needs the name of a bucket: 3 to 63 lowercase letters, "+
+			return Folder{}, fmt.Errorf("the folder %q needs the name of a bucket: 3 to 63 lowercase letters, "+
 				"digits, dots and hyphens", filepath.Join(dir, name))
 		}
 		folder.buckets = append(folder.buckets, name)
@@ -79,15 +77,29 @@ func FromConf(settings *conf.Config) (Folder, error) {
 
 // CheckOutside refuses a data folder in the seed folder, where the store would write, and then seed its own files.
 func CheckOutside(settings *conf.Config, dataFolders []string) error {
-	dir, _ := datafolder.ParseOne(settings.String(setting)) // FromConf reports the error
-	top, _ := filepath.Abs(dir)
+	dir, _ := datafolder.ParseOne(settings.String(setting))
+	top, err := os.Stat(dir)
+	if err != nil {
+		return nil // there is no seed, or FromConf reports the error
+	}
 	for _, data := range dataFolders {
-		absolute, _ := filepath.Abs(data)
-		if below, _ := filepath.Rel(top, absolute); dir != "" && data != "" && filepath.IsLocal(below) {
-			return fmt.Errorf("seed: the data folder %q is in the seed folder %q: move one of them", data, dir)
+		above, _ := filepath.Abs(data)
+		for ; data != "" && above != filepath.Dir(above); above = filepath.Dir(above) {
+			if info, err := os.Stat(above); err == nil && os.SameFile(info, top) {
+				return explain(fmt.Errorf("the data folder %q is in the seed folder %q: move one of them", data, dir))
+			}
 		}
 	}
 	return nil
+}
+
+// explain turns any error of a seed into the one that stops the start.
+func explain(err error) error {
+	if errors.Is(err, fs.ErrPermission) { // the usual advice, chown, would take the folder from its developer
+		return ozerr.New(ozerr.PermissionDenied, "seed: %v: let user %d read it, as with \"chmod -R a+rX FOLDER\"",
+			err, os.Geteuid())
+	}
+	return ozerr.Wrap(ozerr.InvalidArgument, err, "seed")
 }
 
 // isLitter reports whether a file exists only for git or the Finder.
@@ -108,7 +120,7 @@ type Target struct {
 func (f Folder) Load(ctx context.Context, to Target) (files int, _ error) {
 	var seeded transfer.Names[struct{}]
 	if err := to.Store.ListSeeded(ctx, func(digest string) { seeded.Add(digest, struct{}{}) }); err != nil {
-		return 0, fmt.Errorf("seed: %w", err)
+		return 0, explain(err)
 	}
 	err := transfer.Run(ctx, new(transfer.Progress), func(group *transfer.Group) error {
 		for _, name := range f.buckets {
@@ -155,10 +167,10 @@ func (f Folder) Load(ctx context.Context, to Target) (files int, _ error) {
 		}
 		return nil
 	})
-	if err != nil {
-		return files, fmt.Errorf("seed: %w", err)
+	if ctx.Err() != nil {
+		return files, ozerr.New(ozerr.Canceled, "the seed was interrupted; the next start completes it")
 	}
-	return files, nil
+	return files, explain(err)
 }
 
 // whileStoreStarts repeats write while datanodes are missing, because separate servers start in any order.
@@ -186,7 +198,7 @@ func (t Target) put(ctx context.Context, bucket client.Bucket, key, file string,
 		Meta: client.Meta{Headers: map[string]string{"Content-Type": contentType}},
 	})
 	if err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
-		return fmt.Errorf("%q: %w", file, err)
+		return ozerr.Wrap(ozerr.InvalidArgument, err, "%q", file)
 	}
 	return nil
 }

@@ -214,8 +214,10 @@ func TestBadEntryStopsTheStartAndIsNamed(t *testing.T) {
 
 func TestDataFolderInTheSeedIsRefused(t *testing.T) {
 	dir := t.TempDir()
+	link := t.TempDir() + "/link"
+	check(t, os.Symlink(dir, link))
 	before := describe(t, dir)
-	if _, err := start(t.Context(), t, dir, dir+"/data"); !strings.Contains(fmt.Sprint(err), "is in the seed folder") {
+	if _, err := start(t.Context(), t, link, dir+"/data"); !strings.Contains(fmt.Sprint(err), "is in the seed folder") {
 		t.Errorf("got the error %v, want a refusal", err)
 	}
 	if after := describe(t, dir); !maps.Equal(after, before) {
