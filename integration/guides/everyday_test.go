@@ -18,6 +18,9 @@ var everydayEffects = map[string]string{
 		ozone mc mb store/other
 		ozone mc ls alice/photos && ozone mc cat alice/photos/hello.txt || exit 1
 		if ozone mc ls alice/other || ozone mc rm alice/photos/hello.txt; then exit 1; fi`,
+	"Share a folder with a colleague": `ozone mc alias set bob http://127.0.0.1:9000 bob bob-password
+		ozone mc ls bob/photos/docs/ && ozone mc cp hello.txt bob/photos/docs/ && grep -q bob said || exit 1
+		if ozone mc ls bob/photos || ozone mc cat bob/photos/hello.txt; then exit 1; fi`,
 	"Share a link":          `curl -sf "$(sed -n 's/^Share: //p' said)" | cmp - hello.txt`,
 	"Make a folder public":  `curl -s http://127.0.0.1:9000/photos/hello.txt | grep -q AccessDenied`,
 	"Make it private again": `curl -s 'http://127.0.0.1:9000/photos?prefix=docs/' | grep -q AccessDenied`,
