@@ -71,7 +71,7 @@ func newCrowdSite(t *testing.T) *crowdSite {
 	cfg.Memory = 96 << 20
 	cfg.MaxConnections = crowdConnections
 	store := &pausingStore{Client: standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure()))}
-	server, err := s3g.Open(cfg, store, zerolog.Nop())
+	server, err := s3g.Open(t.Context(), cfg, store, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -108,7 +108,7 @@ func TestUnverifiedClientsHoldNothing(t *testing.T) {
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.HTTPAddress, cfg.AdminAddress, cfg.HTTPSAddress = true, "127.0.0.1:0", "127.0.0.1:0", ""
 	cfg.Memory, cfg.PublicWebMetrics = 4<<20, true
-	s, err := s3g.Open(cfg, standalone.ClientOf(cluster), zerolog.Nop())
+	s, err := s3g.Open(t.Context(), cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

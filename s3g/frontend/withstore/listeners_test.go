@@ -42,7 +42,7 @@ func listening(t *testing.T, change func(*s3g.Config)) *s3g.Server {
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress = "127.0.0.1:0", "127.0.0.1:0"
 	change(&cfg)
-	s, err := s3g.Open(cfg, newStore(t), zerolog.Nop())
+	s, err := s3g.Open(t.Context(), cfg, newStore(t), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -83,7 +83,7 @@ func TestStalledReader(t *testing.T) {
 	testenv.Medium(t)
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.StallTimeout = "127.0.0.1:0", "127.0.0.1:0", 2*time.Second
-	s, err := s3g.Open(cfg, newStore(t), zerolog.Nop())
+	s, err := s3g.Open(t.Context(), cfg, newStore(t), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func openTLS(t testing.TB, store s3g.Store, stall time.Duration) *s3g.Server {
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.HTTPSAddress, cfg.AdminAddress, cfg.StallTimeout = "", "127.0.0.1:0", "127.0.0.1:0", stall
 	cfg.CertFile, cfg.KeyFile = certs.Write(t, t.TempDir(), 1)
-	s, err := s3g.Open(cfg, store, zerolog.Nop())
+	s, err := s3g.Open(t.Context(), cfg, store, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func TestTLSConfig(t *testing.T) {
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.HTTPSAddress, cfg.AdminAddress = "", "127.0.0.1:0", ""
 	store := newStore(t)
-	s, err := s3g.Open(cfg, store, zerolog.Nop())
+	s, err := s3g.Open(t.Context(), cfg, store, zerolog.Nop())
 	if err != nil {
 		t.Fatalf("without a certificate: %v", err)
 	}
@@ -196,11 +196,11 @@ func TestTLSConfig(t *testing.T) {
 		t.Error(err)
 	}
 	cfg.CertFile, _ = certs.Write(t, t.TempDir(), 1)
-	if _, err := s3g.Open(cfg, store, zerolog.Nop()); err == nil {
+	if _, err := s3g.Open(t.Context(), cfg, store, zerolog.Nop()); err == nil {
 		t.Error("Open accepts a certificate without a key, want an error")
 	}
 	cfg.KeyFile = cfg.CertFile
-	if _, err := s3g.Open(cfg, store, zerolog.Nop()); err == nil {
+	if _, err := s3g.Open(t.Context(), cfg, store, zerolog.Nop()); err == nil {
 		t.Error("Open accepts a certificate as the key file, want an error")
 	}
 }

@@ -51,7 +51,7 @@ func whileOpen(t *testing.T, store s3g.Store, root string, destination audit.Con
 	cfg, log := s3g.DefaultConfig(), new(lines)
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.Audit = "127.0.0.1:0", "", destination
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, root, administrator.Secret
-	s, err := s3g.Open(cfg, store, zerolog.New(log).Level(zerolog.WarnLevel))
+	s, err := s3g.Open(t.Context(), cfg, store, zerolog.New(log).Level(zerolog.WarnLevel))
 	if err != nil {
 		t.Fatal(err)
 	}
