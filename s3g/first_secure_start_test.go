@@ -109,6 +109,10 @@ func TestFirstSecureStartGivesObjectsToTheOwnersOfTheirBuckets(t *testing.T) {
 	m.restart(ozonetest.Secure()) // the gateway may have cached the bucket
 	m.want(200, "writer", "GET", "/assets/plain", "")
 	m.want(403, "owner", "GET", "/assets/plain", "")
+	m.want(200, "writer", "PUT", "/assets?publicAccessBlock",
+		"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>")
+	m.want(200, "writer", "GET", "/assets/acl-public-read", "")
+	m.want(403, "owner", "GET", "/assets/acl-public-read", "")
 	m.want(200, "", "GET", "/assets/public/logo", "")
 }
 

@@ -1,8 +1,11 @@
 package client
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -39,12 +42,20 @@ type ObjectInfo struct {
 	ETag              string // hex, no quotes; "-N" suffix for multipart
 	Created, Modified time.Time
 	Owner             string
-	FollowsBucket     bool // Owner is "", and the object belongs to whoever owns its bucket
+	FollowsBucket     bool // it belongs to whoever owns its bucket; in a listing, Owner is then ""
 	Meta              Meta
 	Checksums         []Checksum
 	Replication       string
 	VersionID         string // "" is the null version
 	ACL               *ACL   // nil: private
+}
+
+// OwnerName is Owner for people.
+func (o *ObjectInfo) OwnerName() string {
+	if o.FollowsBucket {
+		return cmp.Or(o.Owner, "(bucket's owner)")
+	}
+	return o.Owner
 }
 
 // Object is one version of an object: the data for a HEAD response, and the blocks with its
@@ -184,6 +195,15 @@ func keyFrom(k *ompb.KeyInfo) Object {
 func objectFrom(r *ompb.KeyResult) Object {
 	o := keyFrom(r.GetKey())
 	o.Bucket = bucketFrom(r.GetBucket())
+	if o.FollowsBucket {
+		o.Owner = o.Bucket.Owner
+		// The hand-over leaves only the grants to groups, so that no name outlasts a change of the bucket's owner.
+		toUser := func(g Grant) bool { return g.ID != "" }
+		if o.ACL != nil && o.ACL.Owner == "" && !slices.ContainsFunc(o.ACL.Grants, toUser) {
+			toOwner := Grant{ID: identity.CanonicalID(o.Owner), Permission: "FULL_CONTROL"}
+			o.ACL.Grants = slices.Insert(o.ACL.Grants, 0, toOwner)
+		}
+	}
 	o.SourceVersionID = r.GetSourceVersionId()
 	o.ReplicationStatus = r.GetReplicationStatus()
 	return o

@@ -84,13 +84,16 @@ func ownersIn(tx *table.Txn, tableID uint32, from []byte) iter.Seq2[[]byte, stri
 	}
 }
 
-// handOverObjects gives uploads and versions their new owners. It skips rows that are gone.
+// handOverObjects gives uploads to their buckets' owners, and lets versions follow their buckets.
 func (c *call) handOverObjects(r *ompb.HandOverObjects) (*ompb.Response, error) {
 	for _, row := range r.Rows {
 		if row.Table == ompb.InUploads {
 			if upload := table.Uploads.Get(c.tx, row.Key); upload != nil {
-				upload.Acl = handOverACL(upload.Acl, row.Owner)
-				upload.Owner = row.Owner
+				upload.Owner = row.Owner // by name, because only its owner can complete an upload
+				if upload.Acl = handOverACL(upload.Acl); upload.Acl != nil {
+					toOwner := &ompb.Grant{Id: identity.CanonicalID(row.Owner), Permission: "FULL_CONTROL"}
+					upload.Acl.Grants = slices.Insert(upload.Acl.Grants, 0, toOwner)
+				}
 				table.Uploads.Put(c.tx, row.Key, upload)
 			}
 			continue
@@ -98,7 +101,7 @@ func (c *call) handOverObjects(r *ompb.HandOverObjects) (*ompb.Response, error) 
 		versions := versionTable(row.Table)
 		if version := versions.Brief(c.tx, row.Key); version != nil {
 			version.Writer = ompb.UserName(version.MadeCurrentBy()) // an undo by user still finds the writer
-			version.Acl = handOverACL(version.Acl, row.Owner)
+			version.Acl = handOverACL(version.Acl)
 			version.Owner = "" // see KeyInfo.FollowsBucket
 			versions.Change(c.tx, row.Key, version)
 		}
@@ -106,13 +109,12 @@ func (c *call) handOverObjects(r *ompb.HandOverObjects) (*ompb.Response, error) 
 	return nil, nil
 }
 
-// handOverACL returns the ACL with which heir gets an object, or nil if it is private. Only the grants to groups stay,
-// such as public-read: the others are one made-up name's gifts to another.
-func handOverACL(acl *ompb.ACL, heir string) *ompb.ACL {
+// handOverACL returns what is left of an ACL, or nil. Only the grants to groups stay, such as public-read: the others
+// are one made-up name's gifts to another. Readers add the grant of whoever owns the bucket.
+func handOverACL(acl *ompb.ACL) *ompb.ACL {
 	toGroups := slices.DeleteFunc(acl.GetGrants(), func(g *ompb.Grant) bool { return g.Uri == "" })
 	if len(toGroups) == 0 {
 		return nil
 	}
-	toHeir := &ompb.Grant{Id: identity.CanonicalID(heir), Permission: "FULL_CONTROL"}
-	return &ompb.ACL{Grants: slices.Insert(toGroups, 0, toHeir)}
+	return &ompb.ACL{Grants: toGroups}
 }

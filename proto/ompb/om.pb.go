@@ -7749,7 +7749,7 @@ func (x *SeededList) GetTruncated() bool {
 	return false
 }
 
-// HandOverObjects gives versions and uploads another owner, at the first secure start of a store.
+// HandOverObjects gives versions and uploads to the owners of their buckets, at the first secure start of a store.
 type HandOverObjects struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rows          []*HandOverObjects_Row `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
@@ -23382,7 +23382,7 @@ type HandOverObjects_Row struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Table         uint32                 `protobuf:"varint,1,opt,name=table,proto3" json:"table,omitempty"` // as in DataKeyPosition
 	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // of the bucket
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -154,7 +154,8 @@ func fileOf(p location, o client.ObjectInfo) file {
 	if o.Replication == client.Three {
 		replicas = 3
 	}
-	return file{location: p, size: o.Size, modified: o.Modified, owner: o.Owner, replicas: replicas, etag: o.ETag}
+	return file{location: p, size: o.Size, modified: o.Modified, owner: o.OwnerName(),
+		replicas: replicas, etag: o.ETag}
 }
 
 // expand calls do for the files and folders that an argument names. If nothing has exactly that name, the last part of

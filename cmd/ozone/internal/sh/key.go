@@ -116,7 +116,7 @@ func keyJSONOf(ref client.BucketRef, k client.ObjectInfo) keyJSON {
 		VolumeName:        cmp.Or(ref.Volume, cli.S3Volume),
 		BucketName:        ref.Bucket,
 		Name:              k.Key,
-		Owner:             k.Owner,
+		Owner:             k.OwnerName(),
 		DataSize:          k.Size,
 		CreationTime:      cli.Time(k.Created),
 		ModificationTime:  cli.Time(k.Modified),
