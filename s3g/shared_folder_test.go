@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -384,4 +385,29 @@ func TestSharedFolderIsNotForEveryone(t *testing.T) {
 	w.ok("", "GET /team/reports/a", "")
 	w.denied("", "GET /team/reports/carls", "")
 	w.wantShares()
+}
+
+func TestSidOfAShareGivesNoRightToTheACLsOfOthers(t *testing.T) {
+	w := newTeam(t, "alice")
+	w.ok("alice", "PUT /team?acl", "", "x-amz-grant-write", "id="+identity.CanonicalID("carl"))
+	w.ok("carl", "PUT /team/reports/carls", "")
+	w.setPolicy("2012-10-17", `{"Sid":"OzoneShared","Effect":"Allow","Principal":{"AWS":"arn:aws:iam:::user/alice"},`+
+		`"Action":"s3:*","Resource":"arn:aws:s3:::team/*"}`)
+	w.ok("alice", "GET /team/reports/a?acl", "")
+	w.denied("alice", "GET /team/reports/carls?acl", "")
+}
+
+// MinIO's mc writes each principal back as a list when it changes a policy.
+func TestShareSurvivesARewriteOfThePolicy(t *testing.T) {
+	w := newTeam(t, "root")
+	w.share("reports", "bob", "write")
+	policy := w.ok("root", "GET /team?policy", "")
+	rewritten := regexp.MustCompile(`"AWS": ?("[^"]*")`).ReplaceAllString(policy, `"AWS":[$1]`)
+	if rewritten == policy {
+		t.Fatalf("found no principal in %s", policy)
+	}
+	w.ok("root", "PUT /team?policy", rewritten)
+	w.wantShares("reports/ bob write")
+	w.share("reports", "bob", "none")
+	w.denied("bob", "GET /team/reports/a", "")
 }

@@ -20,6 +20,7 @@ var everydayEffects = map[string]string{
 		if ozone mc ls alice/other || ozone mc rm alice/photos/hello.txt; then exit 1; fi`,
 	"Share a folder with a colleague": `ozone mc alias set bob http://127.0.0.1:9000 bob bob-password
 		ozone mc ls bob/photos/docs/ && ozone mc cp hello.txt bob/photos/docs/ && grep -q bob said || exit 1
+		mkdir bobs; echo mine > bobs/file; ozone mc mirror bobs bob/photos/docs/; ozone mc rm bob/photos/docs/file
 		if ozone mc ls bob/photos || ozone mc cat bob/photos/hello.txt; then exit 1; fi`,
 	"Share a link":          `curl -sf "$(sed -n 's/^Share: //p' said)" | cmp - hello.txt`,
 	"Make a folder public":  `curl -s http://127.0.0.1:9000/photos/hello.txt | grep -q AccessDenied`,

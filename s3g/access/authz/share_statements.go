@@ -60,6 +60,9 @@ func shareOf(text []byte, bucket string) (Share, bool) {
 		Write:  slices.Contains(stmt.Action, "s3:PutObject"),
 	}
 	principal, _ := stmt.Principal.(map[string]any)
+	if list, _ := principal["AWS"].([]any); len(list) == 1 { // as MinIO's mc writes a policy back
+		principal["AWS"] = list[0]
+	}
 	share.Principal, _ = principal["AWS"].(string)
 	_, namesOne := NamedEntity("AWS", share.Principal)
 

@@ -33,8 +33,10 @@ func (p *Policy) HasShares() bool {
 // IsInSharedFolder reports whether a folder that is shared with the caller covers the action and the key of q. It does
 // not look for a Deny.
 func (q *Question) IsInSharedFolder() bool {
+	// With any other action, such as setting an ACL, a Sid alone would let somebody publish another owner's object.
+	isOfShare := slices.Contains([]string{"s3:GetObject", "s3:GetObjectTagging", "s3:PutObject"}, q.Action)
 	covers := func(s statement) bool { return s.sharesFolder() && s.appliesTo(q) }
-	return q.Bucket.Policy != nil && slices.ContainsFunc(q.Bucket.Policy.statements, covers)
+	return isOfShare && q.Bucket.Policy != nil && slices.ContainsFunc(q.Bucket.Policy.statements, covers)
 }
 
 // SharedFolders returns the folders of q.Bucket that are shared with the caller, unless something keeps the caller from

@@ -85,7 +85,7 @@ function toolbar(view) {
   view.list.element.addEventListener('rows', () => newest.setAttribute('aria-pressed', isNewest()));
   const actions = h('div', { class: 'folder-actions' },
     view.versioning && app.may('s3:ListBucketVersions') && h('label', { class: 'choice' }, deleted, 'Show deleted'),
-    !app.visitor && tool('plug', 'Connect', () => connect(app, bucket)),
+    !app.visitor && tool('plug', 'Connect', () => connect(app, bucket, prefix)),
     prefix !== '' && view.access && app.may('s3:PutBucketPolicy') &&
       tool('group', 'Share with…', () => guard(() => shareDialog(app, bucket, prefix))),
     view.access && app.may('s3:PutBucketPolicy') &&
@@ -106,12 +106,15 @@ function toolbar(view) {
 }
 
 /** Shows what programs need to use the bucket. */
-function connect(app, bucket) {
+function connect(app, bucket, prefix) {
   const { region, user } = app.s3;
+  // A colleague can list only the shared folder. Other names would need different quotes in each example.
+  const folder = /^[\w./-]*$/.test(prefix) ? prefix : 'FOLDER/';
+  const path = folder ? `${bucket}/${folder}` : bucket;
   const examples = {
-    'AWS CLI': `aws --endpoint-url ${endpoint} s3 ls s3://${bucket}`,
-    'mc': `mc alias set store ${endpoint} ACCESS_KEY SECRET_KEY\nmc ls store/${bucket}`,
-    'Python': `s3 = boto3.client("s3", endpoint_url="${endpoint}")\ns3.list_objects_v2(Bucket="${bucket}")`,
+    'AWS CLI': `aws --endpoint-url ${endpoint} s3 ls s3://${path}`,
+    'mc': `mc alias set store ${endpoint} ACCESS_KEY SECRET_KEY\nmc ls store/${path}`,
+    'Python': `s3 = boto3.client("s3", endpoint_url="${endpoint}")\ns3.list_objects_v2(Bucket="${bucket}"${folder && `, Prefix="${folder}"`})`,
   };
   open(h('dialog', { class: 'wide-dialog', 'aria-labelledby': 'connect-title' }, h('form', { method: 'dialog', class: 'code' },
     h('h2', { id: 'connect-title' }, `Connect to ${bucket}`),

@@ -62,6 +62,9 @@ func (s *session) newMirrorCommand() *cobra.Command {
 // create creates the bucket, unless it exists.
 func (b bucketFolder) create(ctx context.Context, region string) error {
 	exists, err := b.BucketExists(ctx, b.bucket)
+	if minio.ToErrorResponse(err).Code == "AccessDenied" { // it exists, and the user may have one of its folders
+		return nil
+	}
 	if err != nil || exists {
 		return err
 	}
