@@ -97,6 +97,9 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 				r.into = r.bucket
 			}
 			r.into = cli.BucketName(r.into)
+			if cmd.Flags().Changed("endpoint") && r.endpoint == "" { // an unset variable must not select another store
+				return cli.Usagef("--endpoint needs a URL")
+			}
 			if err := r.checkOptions(); err != nil {
 				return err
 			}
