@@ -35,7 +35,7 @@ func (s *Server) finishHandOver(ctx context.Context) error {
 			request, next = s.handOver.next.Step(tx)
 			return tx.Err()
 		})
-		// An empty request shows the start of om that there is progress.
+		// An empty request is logged too, because om's start times out unless the log advances.
 		if err == nil && (len(request.Rows) > 0 || !next.Done()) {
 			_, err = s.node.Change(ctx, ompb.New(request))
 		}

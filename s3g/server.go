@@ -132,6 +132,7 @@ func (s *Server) loadSeed(ctx context.Context) error {
 	if s.cfg.Seed.IsEmpty() {
 		return nil
 	}
+	s.log.Info().Msg("S3 starts when the metadata server has answered and the seed is loaded")
 	s.gateway.health.awaitStart(ctx, s.store) // separate servers start in any order
 	files, err := s.cfg.Seed.Load(ctx, seed.Target{
 		Store: s.gateway.store, Encryption: s.gateway.encryption, ObjectOwnership: s.cfg.ObjectOwnership,

@@ -49,8 +49,8 @@ func (r *restoring) withOwnGateway(ctx context.Context, point *backup.Loaded, us
 	cfg.ClusterKeys = r.keysOf(state.Gateways, point)
 	hasKeys := func(gateway *ompb.AnnounceGateway) bool { return len(gateway.EncryptionKeys) > 0 }
 	if slices.ContainsFunc(state.Gateways, hasKeys) {
-		cfg.WhyNoKeys = "This command needs the key with which the store encrypts, and a secure store needs another " +
-			"than the demo key. Give it the store's OZONE_SSE_KEYS, or use --endpoint."
+		cfg.WhyNoKeys = "This command needs the key with which the store encrypts, which in secure mode cannot be " +
+			"the demo key. Give it the store's OZONE_SSE_KEYS, or use --endpoint."
 	}
 	cfg.StaticKMS = !slices.ContainsFunc(state.Gateways, (*ompb.AnnounceGateway).GetHasVault)
 	gateway, err := s3g.Handler(cfg, r.running.Client, zerolog.Nop())
