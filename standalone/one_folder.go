@@ -3,6 +3,7 @@ package standalone
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -79,8 +80,8 @@ func (f *oneFolder) startStore(ctx context.Context) error {
 	return c.awaitDatanodeHeartbeats(ctx)
 }
 
-// checkSafeToStart returns an error if the folder is only a part of a larger store, would lose secure mode, or lacks
-// metadata or keys that its objects need. The caller has just locked the folder.
+// checkSafeToStart returns an error if the folder is only a part of a larger store, would lose secure mode or gain it
+// in vain, or lacks metadata or keys that its objects need. The caller has just locked the folder.
 func (f *oneFolder) checkSafeToStart() error {
 	// The checks rely on a cached list of the folder's files, which may have changed before we got the lock.
 	if err := f.refreshFileList(); err != nil {
@@ -94,7 +95,32 @@ func (f *oneFolder) checkSafeToStart() error {
 		f.checkHasMetadata(),
 		f.checkRestoredMetadata(),
 		f.c.findSSEKey(f.hasFile),
+		f.checkPortsBeforeSecuring(),
 	)
+}
+
+// checkPortsBeforeSecuring refuses the first secure start of an open store if S3 cannot listen. om would otherwise hand
+// over the objects and mark the store as secure, for a start that serves nobody.
+func (f *oneFolder) checkPortsBeforeSecuring() error {
+	if !f.c.Secure() || !f.hasFile("om") {
+		return nil
+	}
+	if wasSecure, err := securemode.IsMarked(filepath.Join(f.c.DataDir(), "om")); err != nil || wasSecure {
+		return err
+	}
+	settings := f.c.opts.Conf
+	addresses := []string{settings.String("ozone.s3g.http-address")}
+	if settings.String("mini.s3g.tls.cert.file") != "" {
+		addresses = append(addresses, settings.String("ozone.s3g.https-address"))
+	}
+	for _, address := range slices.DeleteFunc(addresses, func(a string) bool { return a == "" }) {
+		listener, err := f.c.opts.Host.Network.Listen(address)
+		if err != nil {
+			return fmt.Errorf("s3g: %w", err)
+		}
+		_ = listener.Close() // nothing was written
+	}
+	return nil
 }
 
 // startGateway starts the S3 gateway, and takes precautions against the loss of the store's key files.

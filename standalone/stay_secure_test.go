@@ -5,9 +5,11 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -90,6 +92,23 @@ func TestForgottenSettingDoesNotOpenAStore(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStartAtATakenPortDoesNotSecureAStore(t *testing.T) {
+	t.Parallel()
+	dir := testenv.FastTempDir(t)
+	if err := start(t, Options{DataDir: dir}).Close(); err != nil {
+		t.Fatal(err)
+	}
+	other := httptest.NewServer(nil)
+	defer other.Close()
+	secure := set(t, map[string]string{
+		"ozone.security.enabled": "true", "ozone.s3g.http-address": other.Listener.Addr().String(),
+	})
+	if _, err := Start(t.Context(), Options{DataDir: dir, Conf: secure}); !errors.Is(err, syscall.EADDRINUSE) {
+		t.Fatalf("got %v, want that the address is in use", err)
+	}
+	start(t, Options{DataDir: dir}) // a store that has been secure would refuse this
 }
 
 // filesIn returns the time of the last change of each file below a folder, except for the locks.
