@@ -81,7 +81,9 @@ func (r *restoring) startInstructions(repo *backend.Backend, point *backup.Loade
 	// "ozone local run" is meant for a store without authentication in a single folder.
 	hadAuthentication := baseOf(point).Secure // recorded in the full backup on which the point builds
 	if !hadAuthentication && len(r.folders) <= 1 {
-		return howToStart(variables, "local run --data-dir", folderArgs[:1])
+		return howToStart(variables, "local run --data-dir", folderArgs[:1]) +
+			"\nThat accepts any access key. For a server with authentication, set MINIO_ROOT_USER and " +
+			"MINIO_ROOT_PASSWORD,\nand write \"server\" in place of \"local run --data-dir\".\n"
 	}
 
 	// Any other store is started with "ozone server", which takes root's credentials from the environment.
