@@ -12,8 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/access/sharing"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -24,11 +29,13 @@ import (
 type team struct {
 	*town
 	owner string
+	dir   string // of the store
 	users *iam.Directory
 }
 
 func newTeam(t *testing.T, owner string) *team {
-	w := &team{town: newTownWith(t), owner: owner}
+	dir := t.TempDir()
+	w := &team{town: newTownWith(t, ozonetest.DataDir(dir)), owner: owner, dir: dir}
 	w.users = iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
 	w.signers["carl"] = signer{"carl", w.cluster.Secret(t, "carl")}
 	w.addIAMUser("ida")
@@ -119,8 +126,10 @@ func (w *team) begin(who, path string) (upload, parts string) {
 }
 
 func TestSharedFolder(t *testing.T) {
+	t.Parallel()
 	for _, pair := range []string{"alice bob", "alice ida", "root bob", "root ida", "admin bob"} {
 		t.Run(pair, func(t *testing.T) {
+			t.Parallel()
 			owner, colleague, _ := strings.Cut(pair, " ")
 			w := newTeam(t, owner)
 			w.readsSharedFolder(colleague)
@@ -196,6 +205,11 @@ func (w *team) writesSharedFolder(colleague string) {
 	w.ok(colleague, "PUT /team/reports/private", "content", "x-amz-acl", "private")
 	w.ok(colleague, "PUT /team/reports/public", "content", "x-amz-acl", "public-read")
 	w.ok(colleague, "PUT /team/reports/copy", "", "x-amz-copy-source", "team/reports/a")
+	w.ok(w.owner, "PUT /team/reports/tagged", "content", "x-amz-tagging", "a=b")
+	w.ok(colleague, "PUT /team/reports/tagged-copy", "", "x-amz-copy-source", "team/reports/tagged")
+	w.ok(colleague, "PUT /team/reports/renamed?renameObject", "", "x-amz-rename-source", "reports/tagged-copy")
+	w.wantIn(w.ok(w.owner, "GET /team/reports/renamed?tagging", ""), "<Key>a</Key>")
+	w.denied(colleague, "PUT /team/top?tagging", "<Tagging><TagSet></TagSet></Tagging>")
 	w.ok(colleague, "PUT /team/reports/append", "1", "x-amz-write-offset-bytes", "0")
 	w.ok(colleague, "PUT /team/reports/append", "2", "x-amz-write-offset-bytes", "1")
 	upload, parts := w.begin(colleague, "/team/reports/parts")
@@ -205,7 +219,7 @@ func (w *team) writesSharedFolder(colleague string) {
 	if status, _, body := postForm(w, w.url+"/team", "content", form...); status != 204 {
 		w.Errorf("POST: status = %d, want 204: %s", status, body)
 	}
-	keys := []string{"form", "put", "private", "public", "copy", "append", "parts"}
+	keys := []string{"form", "put", "private", "public", "copy", "renamed", "append", "parts"}
 	if colleague == "bob" { // a grant to oneself needs no permission
 		w.ok(colleague, "PUT /team/reports/own", "content", "x-amz-grant-full-control", "id=bob")
 		keys = append(keys, "own")
@@ -240,6 +254,7 @@ func (w *team) writesSharedFolder(colleague string) {
 }
 
 func TestSharedFolderNames(t *testing.T) {
+	t.Parallel()
 	w := newTeam(t, "alice")
 	const users = `{ "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::team/<&>" }`
 	for _, version := range []string{"2012-10-17", "2008-10-17", authz.MinIOVersion} {
@@ -265,6 +280,7 @@ func TestSharedFolderNames(t *testing.T) {
 }
 
 func TestSharedFolderChanges(t *testing.T) {
+	t.Parallel()
 	w := newTeam(t, "root")
 	for _, access := range []string{"read", "read", "write", "read"} {
 		if warning := w.share("reports", "bob", access); warning != "" {
@@ -304,6 +320,7 @@ func TestSharedFolderChanges(t *testing.T) {
 }
 
 func TestSharedFolderFollowsItsUser(t *testing.T) {
+	t.Parallel()
 	w := newTeam(t, "alice")
 	w.share("reports", "ida", "read")
 	w.share("reports", "bob", "read")
@@ -328,6 +345,7 @@ func TestSharedFolderFollowsItsUser(t *testing.T) {
 }
 
 func TestSharedFolderRefusals(t *testing.T) {
+	t.Parallel()
 	w := newTeam(t, "alice")
 	w.refused(shareOp("reports", "nobody", "read"), "no user")
 	w.refused(shareOp("reports", "%2A", "read"), "no user")
@@ -376,6 +394,7 @@ func TestSharedFolderRefusals(t *testing.T) {
 
 // The name of a statement alone must not publish the objects of other users.
 func TestSharedFolderIsNotForEveryone(t *testing.T) {
+	t.Parallel()
 	w := newTeam(t, "alice")
 	w.ok("alice", "PUT /team?acl", "", "x-amz-grant-write", "id="+identity.CanonicalID("carl"))
 	w.ok("carl", "PUT /team/reports/carls", "")
@@ -388,6 +407,7 @@ func TestSharedFolderIsNotForEveryone(t *testing.T) {
 }
 
 func TestSidOfAShareGivesNoRightToTheACLsOfOthers(t *testing.T) {
+	t.Parallel()
 	w := newTeam(t, "alice")
 	w.ok("alice", "PUT /team?acl", "", "x-amz-grant-write", "id="+identity.CanonicalID("carl"))
 	w.ok("carl", "PUT /team/reports/carls", "")
@@ -399,6 +419,7 @@ func TestSidOfAShareGivesNoRightToTheACLsOfOthers(t *testing.T) {
 
 // MinIO's mc writes each principal back as a list when it changes a policy.
 func TestShareSurvivesARewriteOfThePolicy(t *testing.T) {
+	t.Parallel()
 	w := newTeam(t, "root")
 	w.share("reports", "bob", "write")
 	policy := w.ok("root", "GET /team?policy", "")
@@ -410,4 +431,21 @@ func TestShareSurvivesARewriteOfThePolicy(t *testing.T) {
 	w.wantShares("reports/ bob write")
 	w.share("reports", "bob", "none")
 	w.denied("bob", "GET /team/reports/a", "")
+}
+
+// A gateway of the previous release would leave the uploads with the colleague.
+func TestShareForWritingWaitsForTheUpgradeOfAllGateways(t *testing.T) {
+	t.Parallel()
+	w := newTeam(t, "root")
+	key, err := keyfile.Load(w.dir + "/admin.key")
+	w.check(err)
+	oms, err := omclient.New([]string{w.cluster.OMAddress()}, omclient.Options{RPC: rpc.ClientOptions{Key: key}})
+	w.check(err)
+	defer func() { w.check(oms.Close()) }()
+	w.share("reports", "bob", "write")
+	_, err = oms.Submit(t.Context(), ompb.New(&ompb.AnnounceGateway{Name: "old:9878", FeatureLevel: 5}))
+	w.check(err)
+	w.refused(shareOp("top", "bob", "write"), "old:9878")
+	w.share("reports", "bob", "read")
+	w.share("reports", "bob", "none")
 }

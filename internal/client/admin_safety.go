@@ -223,6 +223,17 @@ func (c *Client) GatewaysShareRootPassword(ctx context.Context, passwordSetAt ti
 	return len(gateways) > 0, nil
 }
 
+// GatewayWithoutShares returns the name of a running gateway whose release does not know shared folders, or "".
+func (c *Client) GatewayWithoutShares(ctx context.Context) (string, error) {
+	gateways, err := c.RunningGateways(ctx)
+	for _, gateway := range gateways {
+		if gateway.FeatureLevel < ompb.SharedFolderLevel {
+			return gateway.Title(), nil
+		}
+	}
+	return "", err
+}
+
 // RunningGateways returns the last announcement of each gateway that takes requests.
 func (c *Client) RunningGateways(ctx context.Context) ([]*ompb.AnnounceGateway, error) {
 	state, err := c.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})

@@ -26,6 +26,7 @@ type Cluster interface {
 	ReportProblems(ctx context.Context, source string, found []problems.Found) error
 	AnnounceGateway(ctx context.Context, a client.Announcement) (client.KeyTrial, error)
 	GatewaysShareRootPassword(ctx context.Context, changed time.Time) (bool, error)
+	GatewayWithoutShares(ctx context.Context) (string, error)
 	NeedsEncryptionKey(ctx context.Context, of client.DataKey) (bool, error)
 	RewrapStep(ctx context.Context, from client.RewrapPosition, rewrap client.Rewrapper) client.RewrapProgress
 	ListNodes(ctx context.Context) ([]client.NodeInfo, error)

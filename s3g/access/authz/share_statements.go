@@ -24,15 +24,15 @@ var (
 // statements returns the two statements of a share, without Sids. Shares are recognized by comparison with these, so a
 // release that changes them must still know the earlier form.
 //
-// Writers may not set tags or ACLs, with which they could publish objects or steer lifecycle rules.
+// Writers may set tags, because a copy and a rename carry them along. They may not set ACLs, which publish objects.
 func (s Share) statements(bucket string) (list, objects minioStatement) {
 	bucketARN := s3ARNPrefix + bucket
 	keys := escapePattern.Replace(s.Folder) + "*"
 	principal := map[string]any{"AWS": s.Principal}
 	actions := set{locateBucket, "s3:GetObject", "s3:GetObjectTagging"}
 	if s.Write {
-		actions = append(actions, "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload",
-			"s3:ListMultipartUploadParts")
+		actions = append(actions, "s3:PutObject", "s3:PutObjectTagging", "s3:DeleteObject",
+			"s3:AbortMultipartUpload", "s3:ListMultipartUploadParts")
 	}
 	slices.Sort(actions)
 	list = minioStatement{

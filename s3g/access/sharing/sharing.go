@@ -19,12 +19,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// Store is the part of the store that has the bucket policies.
+// Store is the part of the store that shares need.
 type Store interface {
 	GetBucket(ctx context.Context, ref client.BucketRef, expectedOwner string) (client.Bucket, error)
 	GetBucketDocument(ctx context.Context, ref client.BucketRef, kind, expectedOwner string) (client.Document, error)
 	SetBucket(ctx context.Context, ref client.BucketRef, change client.BucketChange,
 		expectedOwner string) (client.Bucket, error)
+	GatewayWithoutShares(ctx context.Context) (string, error)
 }
 
 // Bucket manages the shares of one bucket. It does not check whether the caller may do so.
@@ -125,6 +126,15 @@ func (b Bucket) Set(ctx context.Context, folder, user string, wanted Access) (wa
 	folder = Folder(folder)
 	if strings.Trim(folder, "/") == "" || len(folder) > maxKey || !objectkey.Valid(folder) {
 		return "", refuse("Name a folder in the bucket, as in %s/reports/. Its name must be a valid key.", b.Name)
+	}
+	if wanted == Write && b.Secure {
+		gateway, err := b.Store.GatewayWithoutShares(ctx)
+		if err != nil {
+			return "", err
+		}
+		if gateway != "" {
+			return "", refuse("Upgrade the gateway %s first, or %s would keep what is uploaded through it.", gateway, user)
+		}
 	}
 	// If somebody changes the policy in between, om refuses the write, and the edit begins again.
 	err = client.Decide(ctx, func(ctx context.Context) (err error) {
