@@ -133,7 +133,8 @@ func (b Bucket) Set(ctx context.Context, folder, user string, wanted Access) (wa
 			return "", err
 		}
 		if gateway != "" {
-			return "", refuse("Upgrade the gateway %s first, or %s would keep what is uploaded through it.", gateway, user)
+			return "", refuse("Upgrade the gateway %s first, or %s would keep what is uploaded through it.",
+				gateway, user)
 		}
 	}
 	// If somebody changes the policy in between, om refuses the write, and the edit begins again.
