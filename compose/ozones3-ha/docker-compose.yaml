@@ -100,8 +100,9 @@ services:
       # The administrator of secure mode. Set both in .env, which git ignores.
       OZONE_ROOT_ACCESS_KEY: ${MINI_OZONE_ROOT_USER:-}
       OZONE_ROOT_SECRET_KEY: ${MINI_OZONE_ROOT_PASSWORD:-}
+      TMPDIR: /scratch # for "ozone backup restore"; only root can write to a tmpfs at a folder of the image
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9878:9878"]
-    tmpfs: [/tmp, /data]
+    tmpfs: [/tmp, /scratch, /data]
     healthcheck:
       <<: *health
       test: [CMD, s3g, healthcheck, --watch=2m]
@@ -111,7 +112,7 @@ services:
     command: [s3g]
     environment: *gateway
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9879:9878"]
-    tmpfs: [/tmp, /data]
+    tmpfs: [/tmp, /scratch, /data]
     healthcheck:
       <<: *health
       test: [CMD, s3g, healthcheck, --watch=2m]

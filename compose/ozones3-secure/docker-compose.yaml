@@ -72,8 +72,9 @@ services:
       # The administrator of secure mode. Set both in .env, which git ignores.
       OZONE_ROOT_ACCESS_KEY: ${MINI_OZONE_ROOT_USER:-}
       OZONE_ROOT_SECRET_KEY: ${MINI_OZONE_ROOT_PASSWORD:-}
+      TMPDIR: /scratch # for "ozone backup restore"; only root can write to a tmpfs at a folder of the image
     ports: ["9878:9878", "19878:19878"]
-    tmpfs: [/tmp, /data]
+    tmpfs: [/tmp, /scratch, /data]
     volumes: ["keys:/keys:ro", "sockets:/sockets:ro"]
     depends_on:
       om: {condition: service_healthy}

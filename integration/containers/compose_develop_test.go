@@ -2,6 +2,7 @@ package containers
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -74,13 +75,15 @@ func TestComposeDevelop(t *testing.T) {
 	s3.MustGet(t, "/uploads/first", content)
 
 	t.Log("a backup brings a file back")
-	home := strings.NewReplacer("~", t.TempDir())
+	// The tests may run as root, who can write where other users cannot.
+	home := strings.NewReplacer("~", t.TempDir(), "mkdir", "mkdir -m 777", "$(id -u):$(id -g)",
+		fmt.Sprint(cmp.Or(os.Getuid(), 1234)))
 	backUp := home.Replace(codeBelow(t, "compose/README.md", "Back up"))
 	c.shell(backUp)
 	c.shell(home.Replace(codeBelow(t, "docs/guides/move-to-a-server.md", "Move from your laptop to a server")))
 	check(t, s3.Do(t.Context(), "DELETE", "/uploads/key", nil).Expect(http.StatusNoContent))
-	c.shell(strings.NewReplacer("mkdir", "test -d", "run --new /backup", "restore /backup --bucket uploads --prefix key").
-		Replace(backUp))
+	c.shell(strings.NewReplacer("mkdir -m 777", "test -d",
+		"run --new /backup", "restore /backup --bucket uploads --prefix key").Replace(backUp))
 	s3.MustGet(t, "/uploads/key", content)
 
 	t.Log("up works soon after a pause")
