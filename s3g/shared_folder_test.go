@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/policy"
+
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
@@ -303,7 +305,7 @@ func TestSharedFolderChanges(t *testing.T) {
 
 	// A statement that somebody has edited is theirs.
 	w.share("reports", "bob", "read")
-	edited := strings.Replace(w.ok("root", "GET /team?policy", ""), `"s3:GetObject"`, `"s3:GetObject*"`, 1)
+	edited := strings.Replace(w.ok("root", "GET /team?policy", ""), `"s3:getobject"`, `"s3:GetObject*"`, 1)
 	w.ok("root", "PUT /team?policy", edited)
 	w.wantIn(w.share("reports", "bob", "none"), "bob still has access")
 	w.wantIn(w.ok("root", "GET /team?policy", ""), "s3:GetObject*")
@@ -422,10 +424,10 @@ func TestShareSurvivesARewriteOfThePolicy(t *testing.T) {
 	t.Parallel()
 	w := newTeam(t, "root")
 	w.share("reports", "bob", "write")
-	policy := w.ok("root", "GET /team?policy", "")
-	rewritten := regexp.MustCompile(`"AWS": ?("[^"]*")`).ReplaceAllString(policy, `"AWS":[$1]`)
-	if rewritten == policy {
-		t.Fatalf("found no principal in %s", policy)
+	written := w.ok("root", "GET /team?policy", "")
+	rewritten := regexp.MustCompile(`"AWS": ?("[^"]*")`).ReplaceAllString(written, `"AWS":[$1]`)
+	if rewritten == written {
+		t.Fatalf("found no principal in %s", written)
 	}
 	w.ok("root", "PUT /team?policy", rewritten)
 	w.wantShares("reports/ bob write")
@@ -448,4 +450,24 @@ func TestShareForWritingWaitsForTheUpgradeOfAllGateways(t *testing.T) {
 	w.refused(shareOp("top", "bob", "write"), "old:9878")
 	w.share("reports", "bob", "read")
 	w.share("reports", "bob", "none")
+}
+
+// The package policy of minio-go is what MinIO's "mc anonymous set" runs.
+func TestMcMakesABucketWithAShareFullyPrivateAgain(t *testing.T) {
+	t.Parallel()
+	w := newTeam(t, "root")
+	w.share("reports", "bob", "write")
+	for _, access := range []policy.BucketPolicy{policy.BucketPolicyReadWrite, policy.BucketPolicyNone} {
+		var document policy.BucketAccessPolicy
+		w.check(json.Unmarshal([]byte(w.ok("root", "GET /team?policy", "")), &document))
+		document.Statements = policy.SetPolicy(document.Statements, access, "team", "")
+		text, err := json.Marshal(document)
+		w.check(err)
+		w.ok("root", "PUT /team?policy", string(text))
+	}
+	for _, op := range []string{"GET /team", "GET /team?uploads"} {
+		w.denied("", op, "")
+		w.denied("bob", op, "")
+	}
+	w.wantShares("reports/ bob write")
 }

@@ -25,14 +25,17 @@ var (
 // release that changes them must still know the earlier form.
 //
 // Writers may set tags, because a copy and a rename carry them along. They may not set ACLs, which publish objects.
+//
+// Two actions are in lower case, which means the same. MinIO's mc compares them exactly: it would take the share for a
+// public folder, and leave the bucket's listings public after "mc anonymous set private".
 func (s Share) statements(bucket string) (list, objects minioStatement) {
 	bucketARN := s3ARNPrefix + bucket
 	keys := escapePattern.Replace(s.Folder) + "*"
 	principal := map[string]any{"AWS": s.Principal}
-	actions := set{locateBucket, "s3:GetObject", "s3:GetObjectTagging"}
+	actions := set{locateBucket, "s3:getobject", "s3:GetObjectTagging"}
 	if s.Write {
 		actions = append(actions, "s3:PutObject", "s3:PutObjectTagging", "s3:DeleteObject",
-			"s3:AbortMultipartUpload", "s3:ListMultipartUploadParts")
+			"s3:abortmultipartupload", "s3:ListMultipartUploadParts")
 	}
 	slices.Sort(actions)
 	list = minioStatement{
