@@ -3,7 +3,7 @@ package standalone
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
@@ -22,6 +24,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -95,32 +98,33 @@ func (f *oneFolder) checkSafeToStart() error {
 		f.checkHasMetadata(),
 		f.checkRestoredMetadata(),
 		f.c.findSSEKey(f.hasFile),
-		f.checkPortsBeforeSecuring(),
+		f.tryListenersBeforeSecuring(),
 	)
 }
 
-// checkPortsBeforeSecuring refuses the first secure start of an open store if S3 cannot listen. om would otherwise hand
-// over the objects and mark the store as secure, for a start that serves nobody.
-func (f *oneFolder) checkPortsBeforeSecuring() error {
+// tryListenersBeforeSecuring refuses the first secure start of an open store if a port is taken, or a certificate is
+// unusable. om would otherwise hand over the objects and mark the store as secure, for a start that serves nobody.
+func (f *oneFolder) tryListenersBeforeSecuring() error {
 	if !f.c.Secure() || !f.hasFile("om") {
 		return nil
 	}
 	if wasSecure, err := securemode.IsMarked(filepath.Join(f.c.DataDir(), "om")); err != nil || wasSecure {
 		return err
 	}
-	settings := f.c.opts.Conf
-	addresses := []string{settings.String("ozone.s3g.http-address")}
-	if settings.String("mini.s3g.tls.cert.file") != "" {
-		addresses = append(addresses, settings.String("ozone.s3g.https-address"))
+	cfg := frontend.DefaultConfig()
+	f.c.opts.Conf.Fill(&cfg)
+	cfg.Network = f.c.opts.Host.Network
+	if !f.c.opts.Conf.Bool("mini.s3g.console.enabled") {
+		cfg.ConsoleAddress = ""
 	}
-	for _, address := range slices.DeleteFunc(addresses, func(a string) bool { return a == "" }) {
-		listener, err := f.c.opts.Host.Network.Listen(address)
-		if err != nil {
-			return fmt.Errorf("s3g: %w", err)
-		}
-		_ = listener.Close() // nothing was written
+	notYet := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	})
+	trial, err := frontend.Open(cfg, frontend.NewAdmission(cfg), notYet, func(bool) {}, zerolog.Nop())
+	if err != nil {
+		return err
 	}
-	return nil
+	return trial.Close()
 }
 
 // startGateway starts the S3 gateway, and takes precautions against the loss of the store's key files.

@@ -94,7 +94,7 @@ func TestForgottenSettingDoesNotOpenAStore(t *testing.T) {
 	}
 }
 
-func TestStartAtATakenPortDoesNotSecureAStore(t *testing.T) {
+func TestStartThatCannotListenDoesNotSecureAStore(t *testing.T) {
 	t.Parallel()
 	dir := testenv.FastTempDir(t)
 	if err := start(t, Options{DataDir: dir}).Close(); err != nil {
@@ -102,11 +102,19 @@ func TestStartAtATakenPortDoesNotSecureAStore(t *testing.T) {
 	}
 	other := httptest.NewServer(nil)
 	defer other.Close()
-	secure := set(t, map[string]string{
-		"ozone.security.enabled": "true", "ozone.s3g.http-address": other.Listener.Addr().String(),
-	})
-	if _, err := Start(t.Context(), Options{DataDir: dir, Conf: secure}); !errors.Is(err, syscall.EADDRINUSE) {
-		t.Fatalf("got %v, want that the address is in use", err)
+	taken := other.Listener.Addr().String()
+	for _, c := range []struct {
+		settings map[string]string
+		want     error
+	}{
+		{map[string]string{"ozone.s3g.http-address": taken}, syscall.EADDRINUSE},
+		{map[string]string{"mini.s3g.console.address": taken}, syscall.EADDRINUSE},
+		{map[string]string{"mini.s3g.tls.cert.file": dir + "/typo", "mini.s3g.tls.key.file": dir + "/typo"}, fs.ErrNotExist},
+	} {
+		c.settings["ozone.security.enabled"] = "true"
+		if _, err := Start(t.Context(), Options{DataDir: dir, Conf: set(t, c.settings)}); !errors.Is(err, c.want) {
+			t.Fatalf("%v: got %v, want %v", c.settings, err, c.want)
+		}
 	}
 	start(t, Options{DataDir: dir}) // a store that has been secure would refuse this
 }
