@@ -196,7 +196,7 @@ func objectFrom(r *ompb.KeyResult) Object {
 	o := keyFrom(r.GetKey())
 	o.Bucket = bucketFrom(r.GetBucket())
 	if o.FollowsBucket {
-		o.Owner = o.Bucket.Owner
+		o.Owner = cmp.Or(r.GetKey().GetAcl().GetOwner(), o.Bucket.Owner) // a later ACL names the owner of its time
 		// The hand-over leaves only the grants to groups, so that no name outlasts a change of the bucket's owner.
 		toUser := func(g Grant) bool { return g.ID != "" }
 		if o.ACL != nil && o.ACL.Owner == "" && !slices.ContainsFunc(o.ACL.Grants, toUser) {
