@@ -58,10 +58,13 @@ type outage struct {
 }
 
 // set records err as the reason why nothing can be sent; nil ends the outage. An outage keeps its start time when its
-// reason changes.
-func (t *trouble) set(err error) {
+// reason changes. Once ctx has ended, err says only that the sender is stopping. om would keep that as its last word.
+func (t *trouble) set(ctx context.Context, err error) {
 	if err == nil {
 		t.Store(nil)
+		return
+	}
+	if ctx.Err() != nil {
 		return
 	}
 	since := time.Now()
@@ -215,7 +218,7 @@ func (s *sender) probeAndRecord(ctx context.Context, requestErr error) (isUp boo
 		// The target answered at some unknown time during the probe. To err on the side of an outage, a success counts
 		// from the probe's start, and a failure (below) until its end.
 		s.lastSeenUp = probeBegan
-		s.targetTrouble.set(nil)
+		s.targetTrouble.set(ctx, nil)
 		return true
 	}
 
@@ -225,7 +228,7 @@ func (s *sender) probeAndRecord(ctx context.Context, requestErr error) (isUp boo
 		err = requestErr
 	}
 	s.lastSeenDown = time.Now()
-	s.targetTrouble.set(err)
+	s.targetTrouble.set(ctx, err)
 	return false
 }
 

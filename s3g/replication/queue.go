@@ -92,7 +92,7 @@ func (q *queue) pollOM(ctx context.Context) error {
 		if errors.Is(err, errTargetChanged) {
 			return err
 		}
-		q.omTrouble.set(err) // shown in the status of the target; nil clears it
+		q.omTrouble.set(ctx, err) // shown in the status of the target; nil clears it
 
 		pause := busyPause
 		switch {

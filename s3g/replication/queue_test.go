@@ -137,3 +137,33 @@ func TestFailedChangeIsRetriedOnceInEachInterval(t *testing.T) {
 		}
 	}
 }
+
+// stoppingOM ends the sender's lease during a call, which fails for that reason.
+type stoppingOM struct{ *scene }
+
+func (o stoppingOM) ListUnsent(ctx context.Context, _ *client.Target, _ bool,
+	_ []byte) (client.Target, []client.Unsent, error) {
+	o.endLease()
+	return client.Target{}, nil, ctx.Err()
+}
+
+// om keeps the last report of a sender, and shows the target as offline for as long as that report has an error.
+func TestStoppedSenderReportsNoOutage(t *testing.T) {
+	for name, stopDuring := range map[string]func(*scene, *queue){
+		"a call to om": func(s *scene, q *queue) {
+			q.Store = stoppingOM{s}
+			_ = q.run(q.leaseCtx)
+		},
+		"a probe of the target": func(s *scene, q *queue) {
+			s.endLease()
+			q.probeAndRecord(q.leaseCtx, nil)
+		},
+	} {
+		s := newScene()
+		q := &queue{sender: s.connect(t)}
+		stopDuring(s, q)
+		if got := q.report().Error; got != "" {
+			t.Errorf("stopped during %s, the sender reports %q", name, got)
+		}
+	}
+}
