@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -15,6 +16,11 @@ type PublicAccessBlock struct {
 type ACL struct {
 	Owner  string
 	Grants []Grant
+}
+
+// HandedTo returns the ACL with which a new object is private, and belongs to owner instead of its writer.
+func HandedTo(owner string) *ACL {
+	return &ACL{Owner: owner, Grants: []Grant{{ID: identity.CanonicalID(owner), Permission: "FULL_CONTROL"}}}
 }
 
 // Grant gives a user (ID, a canonical id) or a group (URI) a permission.

@@ -49,8 +49,7 @@ func (a *Control) handOver(r *request.Request, on *request.Resource, p *client.P
 		return false, nil
 	}
 
-	acl := OwnersACL(bucket.Owner)
-	acl.Owner = bucket.Owner
+	acl := client.HandedTo(bucket.Owner)
 	if p.ACL != nil {
 		// Grants to third parties have been authorized. The writer's own would outlast the share.
 		writer := OwnersACL(r.CallerName()).Grants[0].ID

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/user"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -166,7 +167,11 @@ func (s *Session) WithCluster(ctx context.Context, host string, f func(context.C
 	if err != nil {
 		return err
 	}
-	err = f(ctx, Cluster{c})
+	cluster := Cluster{Client: c}
+	if isSecure := len(key) > 0; isSecure {
+		cluster.ownersACLs = new(sync.Map)
+	}
+	err = f(ctx, cluster)
 	closeErr := closeAll()
 	return cmp.Or(err, closeErr)
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"io"
+	"sync"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
@@ -10,7 +11,10 @@ import (
 )
 
 // Cluster is the client that commands use. The folders below .snapshot/ show the past of a bucket, as they do in S3.
-type Cluster struct{ *client.Client }
+type Cluster struct {
+	*client.Client
+	ownersACLs *sync.Map // see handOver; nil in open mode
+}
 
 // GetObject is like Client.GetObject, but also accepts a key of the form .snapshot/NAME/KEY, which stands for KEY in
 // the snapshot NAME.
@@ -60,6 +64,9 @@ func (c Cluster) CopyObject(ctx context.Context, src, dst client.KeyRef,
 	if err := snapshotpath.CheckWrite(ctx, c.Client, dst.BucketRef, dst.Key); err != nil {
 		return client.Object{}, err
 	}
+	if err := c.handOver(ctx, dst.BucketRef, &o.Protection); err != nil {
+		return client.Object{}, err
+	}
 	// Key turns .snapshot/monday/a into the key a at that point in time. It leaves ordinary keys as they are.
 	return c.Client.CopyObject(ctx, snapshot.Key(src), dst, o)
 }
@@ -68,6 +75,9 @@ func (c Cluster) CopyObject(ctx context.Context, src, dst client.KeyRef,
 func (c Cluster) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
 	o client.PutOptions) (client.Object, error) {
 	if err := snapshotpath.CheckWrite(ctx, c.Client, ref.BucketRef, ref.Key); err != nil {
+		return client.Object{}, err
+	}
+	if err := c.handOver(ctx, ref.BucketRef, &o.Protection); err != nil {
 		return client.Object{}, err
 	}
 	return c.Client.PutObject(ctx, ref, body, o)

@@ -23,6 +23,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/standalone"
@@ -352,5 +353,66 @@ func TestNewOwnerMustExist(t *testing.T) {
 	admin(0, "sh", "bucket", "create", "s3v/photos")
 	for owner, code := range map[string]int{"bob": 0, "root account": 0, "bbo": 255} {
 		admin(code, "sh", "bucket", "update", "s3v/photos", "-u", owner)
+	}
+}
+
+// A login name is no user of S3. As the owner of an object, it would keep the bucket's owner and policy away from it.
+func TestObjectsOfCommandsBelongToTheBucketsOwner(t *testing.T) {
+	dir := t.TempDir()
+	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(dir))
+	bob := s3raw.New(store.Endpoint())
+	bob.Sign = s3raw.SignAs("bob", store.Secret(t, "bob"))
+	bob.MustPut(t, "/site", nil)
+	const policy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*",
+		"Action":"s3:GetObject","Resource":"arn:aws:s3:::site/public/*"}]}`
+	if r := bob.Do(t.Context(), "PUT", "/site?policy", []byte(policy)); !r.OK() {
+		t.Fatal(r)
+	}
+	file := filepath.Join(t.TempDir(), "in")
+	if err := os.WriteFile(file, []byte("hello"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	key := []string{"-D", "ozone.admin.key.file=" + filepath.Join(dir, "admin.key")}
+	for _, folder := range []string{"public", "private"} {
+		for _, command := range []string{
+			"sh key put s3v/site/$/1 " + file, "sh key cp s3v/site $/1 $/2",
+			"fs -mkdir -p /s3v/site/$", "fs -put " + file + " /s3v/site/$/3", "fs -cp /s3v/site/$/3 /s3v/site/$/4",
+		} {
+			must(t, store.OMAddress(), append(key, strings.Fields(strings.ReplaceAll(command, "$", folder))...)...)
+		}
+	}
+
+	// The administrator has no row among om's users.
+	must(t, store.OMAddress(), append(key, "sh", "bucket", "create", "s3v/other", "-u", "root account")...)
+	must(t, store.OMAddress(), append(key, "sh", "key", "put", "s3v/other/k", file)...)
+	acl := must(t, store.OMAddress(), append(key, "sh", "key", "getacl", "s3v/other/k")...)
+	if strings.Count(acl, `"name"`) != 1 || !strings.Contains(acl, "root account") {
+		t.Errorf("got the ACL %s, want only the bucket's owner", acl)
+	}
+
+	stranger := s3raw.New(store.Endpoint())
+	for _, name := range []string{"1", "2", "3", "4"} {
+		stranger.MustGet(t, "/site/public/"+name, []byte("hello"))
+		bob.MustGet(t, "/site/private/"+name, []byte("hello"))
+		if status, _, _ := stranger.Get("/site/private/" + name); status != http.StatusForbidden {
+			t.Errorf("a stranger gets %d for private/%s, want 403", status, name)
+		}
+	}
+}
+
+func TestACLShowsAGrantToADeletedUser(t *testing.T) {
+	dir := t.TempDir()
+	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(dir))
+	store.Secret(t, "carol")
+	bob := s3raw.New(store.Endpoint())
+	bob.Sign = s3raw.SignAs("bob", store.Secret(t, "bob"))
+	if r := bob.Do(t.Context(), "PUT", "/site", nil, "x-amz-grant-read", "id=carol"); !r.OK() {
+		t.Fatal(r)
+	}
+	key := []string{"-D", "ozone.admin.key.file=" + filepath.Join(dir, "admin.key")}
+	must(t, store.OMAddress(), append(key, "s3", "user", "delete", "carol", "-y")...)
+	acl := must(t, store.OMAddress(), append(key, "sh", "bucket", "getacl", "s3v/site")...)
+	if !regexp.MustCompile(`"name" : "[0-9a-f]{64}"`).MatchString(acl) {
+		t.Errorf("got the ACL %s, want the id of the deleted user", acl)
 	}
 }

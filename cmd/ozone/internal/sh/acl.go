@@ -3,11 +3,13 @@ package sh
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 )
 
@@ -67,6 +69,9 @@ func aclOf(ctx context.Context, owner string, acl *client.ACL, c cli.Cluster) ([
 		return list, nil
 	}
 	for _, g := range acl.Grants {
+		if g.ID == identity.CanonicalID(owner) { // the first entry already
+			continue
+		}
 		// In S3, a grant names a group by its URI, or a user by its ID. The group of all users is Ozone's WORLD.
 		entry := aclJSON{Type: "WORLD", ACLScope: "ACCESS", ACLList: rights(g.Permission)}
 		if g.URI != "" && g.URI != identity.AllUsers {
@@ -75,15 +80,13 @@ func aclOf(ctx context.Context, owner string, acl *client.ACL, c cli.Cluster) ([
 		}
 		if g.ID != "" {
 			u, err := c.GetUser(ctx, client.UserQuery{CanonicalID: g.ID})
-			if err != nil {
+			if err != nil && !errors.Is(err, ozerr.UserNotFound) { // a grant outlasts its user
 				return nil, err
 			}
 			entry.Type = "USER"
 			entry.Name = cmp.Or(u.Name, g.ID)
 		}
-		if entry.Name != owner { // the owner is the first entry already
-			list = append(list, entry)
-		}
+		list = append(list, entry)
 	}
 	return list, nil
 }
