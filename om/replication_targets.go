@@ -58,7 +58,9 @@ func (s *Server) addSenderErrors(targets []*ompb.ReplicationTarget) {
 	}
 	reports := s.reportedJobs()
 	for _, target := range targets {
-		target.Trouble = jobOf(target, reports).Report.Error
+		if target.Enabled() { // nobody probes the others, so their last error would stay for ever
+			target.Trouble = jobOf(target, reports).Report.Error
+		}
 	}
 }
 

@@ -198,6 +198,22 @@ func TestOutage(t *testing.T) {
 	wantEqual(from, to, true)
 }
 
+// Nobody probes a target without a rule, so an outage from before would never end.
+func TestTargetWithoutRulesHasNoOutage(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	from, to := ozone(t).create(true), ozone(t).create(true)
+	l := linkTo(to)
+	from.replicateTo(l.url)
+	l.set(func() { l.down = true })
+	from.put("key", "content")
+	testenv.Eventually(t, "the target is missed", func() bool { return from.target().Trouble != "" })
+	check(t, from.s3.RemoveBucketReplication(t.Context(), bucket))
+	if trouble := from.target().Trouble; trouble != "" {
+		t.Errorf("the target still has the trouble %q", trouble)
+	}
+}
+
 // TestFailuresDelayNothingElse: what cannot be sent as it is has the status FAILED, and is not at the target.
 func TestFailuresDelayNothingElse(t *testing.T) {
 	testenv.Medium(t)
