@@ -28,7 +28,7 @@ func (k *keyLoad) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&k.Volume, "volume", "v", "vol1", "`volume`, created if it does not exist")
 	cmd.Flags().StringVarP(&k.Bucket, "bucket", "b", "bucket1", "`bucket`, created if it does not exist")
 	cmd.PersistentPreRun = func(*cobra.Command, []string) {
-		if strings.HasPrefix(k.Bucket, "s3://") {
+		if k.Volume == cli.S3Volume || strings.HasPrefix(k.Bucket, "s3://") {
 			k.BucketRef = client.S3Bucket(cli.BucketName(k.Bucket))
 		}
 	}
@@ -42,7 +42,7 @@ func (k *keyLoad) key(n int64) client.KeyRef {
 // ensureBucket creates the volume and the bucket if they do not exist.
 func (k *keyLoad) ensureBucket(ctx context.Context, c cli.Cluster) error {
 	o := client.CreateBucketOptions{Volume: k.Volume, Bucket: k.Bucket}
-	if k.Volume == "" { // the bucket was given as s3://NAME
+	if k.Volume == "" { // the bucket was given by its name in S3
 		o.Volume = cli.S3Volume
 		o.S3 = true
 	} else if err := c.CreateVolume(ctx, k.Volume, ""); err != nil && !errors.Is(err, ozerr.VolumeAlreadyExists) {

@@ -1,6 +1,7 @@
 package freon
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -83,7 +84,7 @@ func (k *metadataLoad) metadataOperation(name string) func(ctx context.Context, 
 			return err
 		},
 		"INFO_VOLUME": func(ctx context.Context, c cli.Cluster, _ int64) error {
-			_, err := c.GetVolume(ctx, k.Volume)
+			_, err := c.GetVolume(ctx, cmp.Or(k.Volume, cli.S3Volume))
 			return err
 		},
 	}[name]

@@ -23,6 +23,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
@@ -266,6 +267,14 @@ func TestFreonOnACluster(t *testing.T) {
 	r := runNetwork(t, om, "freon", "ockv", "-n", "5", "-p", "run", "-f")
 	r.wantFailure(t, "KEY_NOT_FOUND ")
 	wantContains(t, r.out, "Failures: 5\n")
+}
+
+func TestFreonWritesToTheS3BucketOfItsName(t *testing.T) {
+	store := ozonetest.Start(t)
+	s3 := s3raw.New(store.Endpoint())
+	s3.MustPut(t, "/load", nil)
+	must(t, store.OMAddress(), "freon", "ockg", "-n", "1", "-v", "s3v", "-b", "load", "-p", "run", "-s", "0")
+	s3.MustGet(t, "/load/run/0", nil)
 }
 
 // TestLocalRun starts, uses and interrupts a cluster twice on one directory.
