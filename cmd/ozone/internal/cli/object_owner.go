@@ -6,8 +6,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
-// handOver gives an object that a command writes in secure mode to the owner of its bucket. The writer is a login name
-// and no user of S3, so neither that owner nor the bucket's policy could reach an object that stayed the writer's.
+// handOver gives an object that a command writes in secure mode to the owner of its bucket. Neither that owner nor the
+// bucket's policy could reach an object that stayed with the writer, whose login name need not be a user of S3.
 func (c Cluster) handOver(ctx context.Context, ref client.BucketRef, p *client.Protection) error {
 	if c.ownersACLs == nil {
 		return nil

@@ -80,7 +80,7 @@ func aclOf(ctx context.Context, owner string, acl *client.ACL, c cli.Cluster) ([
 		}
 		if g.ID != "" {
 			u, err := c.GetUser(ctx, client.UserQuery{CanonicalID: g.ID})
-			if err != nil && !errors.Is(err, ozerr.UserNotFound) { // a grant outlasts its user
+			if err != nil && !errors.Is(err, ozerr.UserNotFound) { // a deleted user, or an id that only IAM knows
 				return nil, err
 			}
 			entry.Type = "USER"
