@@ -33,7 +33,7 @@ The ways to start differ only in their defaults. ` + "`ozone server`" + ` and ` 
 
 Sizes are written as ` + "`4096`, `512KB`, `4MB`" + `, times as ` + "`500ms`, `30s`, `7d`" + `, lists with commas. [Files, secrets and folders](input.md) has the spellings of switches, folders and references.
 
-The [unstable settings](#unstable-settings) at the end are for tuning and tests. All others keep their meaning [within a major version](../guides/upgrade.md#what-a-version-promises).
+The [unstable settings](#unstable-settings) at the end are for tuning and tests. All others keep their meaning, unless the changelog gives [an upgrade step](../guides/upgrade.md#what-a-version-promises).
 
 ## The most important settings
 | to | set |
