@@ -114,6 +114,14 @@ func (r *rootCredentials) updateTieToRoot(user *Identity) {
 	}
 }
 
+// addMissingRootProof ties root's additional access keys to the root password, if their user is stored without
+// RootProof. It never replaces a proof: a single start with a mistyped password would deactivate the keys permanently.
+func (s *Service) addMissingRootProof(tx *Tx) {
+	if user := tx.Identity(User, s.cfg.RootAccessKey); user != nil && user.OfRoot && user.RootProof == "" {
+		tx.PutIdentity(user.editableCopy()) // fills in RootProof from this gateway's password
+	}
+}
+
 // pruneRevokedRootKeys tidies i.EndedKeys, the list of root's access keys that were deactivated automatically when the
 // root password changed. It removes the keys that have since been deleted or activated again.
 func (i *Identity) pruneRevokedRootKeys() {
