@@ -7,13 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/errno"
 	"github.com/mini-ozone/mini-ozone/internal/system/glob"
 	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 	"github.com/mini-ozone/mini-ozone/internal/system/statfs"
@@ -27,7 +26,7 @@ var ErrDamaged = errors.New("the state of this metadata server is damaged")
 // markAsDamage adds ErrDamaged to an error of opening the state, unless the environment caused it: an unreadable disk,
 // missing permissions, or a directory in use. Nor is a state damaged if it only needs another version of om.
 func markAsDamage(err error) error {
-	var errno syscall.Errno
+	var number syscall.Errno
 	switch {
 	case err == nil, errors.Is(err, ErrDamaged):
 		return err
@@ -35,7 +34,7 @@ func markAsDamage(err error) error {
 		return err // another process uses the directory
 	case errors.Is(err, errTooOld), errors.Is(err, errRetired):
 		return err // the state needs a newer or an older version of om
-	case errors.As(err, &errno) && errno != syscall.ENOENT:
+	case errors.As(err, &number) && number != syscall.ENOENT:
 		return err // of all system errors, only a missing file means damage
 	case isEnvironmentError(err):
 		return err // a system error that a library has reduced to text
@@ -46,10 +45,7 @@ func markAsDamage(err error) error {
 // blameBadSector searches the node's files for a bad sector if err is an I/O error. If it finds one, it returns
 // ErrDamaged with that finding. In all other cases it returns err.
 func (n *Node) blameBadSector(err error) error {
-	if err == nil || errors.Is(err, ErrDamaged) {
-		return err
-	}
-	if !strings.Contains(err.Error(), syscall.EIO.Error()) { // the libraries keep only the text of errors
+	if !errno.In(err, syscall.EIO) || errors.Is(err, ErrDamaged) {
 		return err
 	}
 	for _, part := range stateParts {
@@ -74,15 +70,11 @@ func recoverFaults(read func() error) (err error) {
 	return read()
 }
 
-// isEnvironmentError reports whether err is a system error that does not indicate damaged data. It searches
-// the message, because badger, raft and raft-wal do not wrap errors.
+// isEnvironmentError reports whether err is a system error that does not indicate damaged data.
 func isEnvironmentError(err error) bool {
-	text := err.Error()
-	return slices.ContainsFunc([]syscall.Errno{
-		syscall.EMFILE, syscall.ENFILE, syscall.ENOSPC, syscall.EDQUOT, syscall.EACCES, syscall.EPERM, syscall.EROFS,
-		syscall.EIO, syscall.ENOMEM, syscall.EAGAIN, syscall.EBUSY, syscall.EFBIG, syscall.ENXIO, syscall.ESTALE,
-		syscall.ETIMEDOUT,
-	}, func(e syscall.Errno) bool { return strings.Contains(text, e.Error()) })
+	return errno.In(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOSPC, syscall.EDQUOT, syscall.EACCES, syscall.EPERM,
+		syscall.EROFS, syscall.EIO, syscall.ENOMEM, syscall.EAGAIN, syscall.EBUSY, syscall.EFBIG, syscall.ENXIO,
+		syscall.ESTALE, syscall.ETIMEDOUT)
 }
 
 // stateParts are the parts of a node's directory that hold its state.

@@ -9,12 +9,12 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/mini-ozone/mini-ozone/internal/diskspace"
+	"github.com/mini-ozone/mini-ozone/internal/system/errno"
 	"github.com/mini-ozone/mini-ozone/internal/system/statfs"
 )
 
@@ -74,12 +74,8 @@ func allocated(f *os.File) int64 {
 	return info.Sys().(*syscall.Stat_t).Blocks * 512 // the unit of stat(2) on every file system
 }
 
-// IsFull reports whether an error says that a disk or a quota is full. It searches the message, because badger and
-// raft-wal do not wrap errors.
-func IsFull(err error) bool {
-	return err != nil &&
-		(strings.Contains(err.Error(), syscall.ENOSPC.Error()) || strings.Contains(err.Error(), syscall.EDQUOT.Error()))
-}
+// IsFull reports whether an error says that a disk or a quota is full.
+func IsFull(err error) bool { return errno.In(err, syscall.ENOSPC, syscall.EDQUOT) }
 
 // Retry calls write, which writes the file at path. If the disk is full, Retry frees some space by shrinking the
 // ballast, a file that exists only to set space aside, and calls write again. It gives up when no ballast is left.
