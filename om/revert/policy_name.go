@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/policylist"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -18,7 +19,7 @@ import (
 // the old name in its resources, so its Deny statements would no longer protect anything.
 func checkPolicyName(b *ompb.BucketInfo, setting *ompb.Setting) error {
 	var policy struct {
-		Statement oneOrMany[struct{ Resource, NotResource oneOrMany[string] }]
+		Statement policylist.OneOrMany[struct{ Resource, NotResource policylist.OneOrMany[string] }]
 	}
 	document := setting.GetProperty().GetDocument()
 	if document.GetKind() != "policy" || json.Unmarshal(document.Content, &policy) != nil {
@@ -42,7 +43,7 @@ func checkPolicyName(b *ompb.BucketInfo, setting *ompb.Setting) error {
 // each of its resources is its own bucket or lies in it, so the earlier name need not be known.
 func RenamePolicy(document []byte, name string) (_ []byte, err error) {
 	var policy map[string]json.RawMessage
-	var statements oneOrMany[map[string]json.RawMessage]
+	var statements policylist.OneOrMany[map[string]json.RawMessage]
 	if err := cmp.Or(json.Unmarshal(document, &policy), json.Unmarshal(policy["Statement"], &statements)); err != nil {
 		return nil, err
 	}
@@ -51,7 +52,7 @@ func RenamePolicy(document []byte, name string) (_ []byte, err error) {
 			if statement[element] == nil {
 				continue
 			}
-			var resources oneOrMany[string]
+			var resources policylist.OneOrMany[string]
 			if err := json.Unmarshal(statement[element], &resources); err != nil {
 				return nil, err
 			}
@@ -72,14 +73,3 @@ func RenamePolicy(document []byte, name string) (_ []byte, err error) {
 // bucketInARN matches an ARN up to the end of the bucket's name or pattern. A star at that end is captured, because it
 // matches keys too.
 var bucketInARN = regexp.MustCompile(`^((?:[^:]*:){5})[^/]*?(\*?(?:/|$))`)
-
-// oneOrMany is a list in a policy, where a single element needs no brackets.
-type oneOrMany[T any] []T
-
-func (l *oneOrMany[T]) UnmarshalJSON(text []byte) error {
-	if text[0] == '[' {
-		return json.Unmarshal(text, (*[]T)(l))
-	}
-	*l = make([]T, 1)
-	return json.Unmarshal(text, &(*l)[0])
-}

@@ -3,6 +3,8 @@ package iam
 import (
 	"encoding/json"
 	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/policylist"
 )
 
 // denyEverybody is the statement of a trust policy that disables a role.
@@ -15,10 +17,8 @@ func RevokedTrust(trust string) (revoked string, wasRevoked bool) {
 	if json.Unmarshal([]byte(trust), &fields) != nil {
 		return trust, false
 	}
-	var statements []json.RawMessage
-	if json.Unmarshal(fields["Statement"], &statements) != nil { // a single statement needs no list
-		statements = []json.RawMessage{fields["Statement"]}
-	}
+	var statements policylist.OneOrMany[json.RawMessage]
+	_ = json.Unmarshal(fields["Statement"], &statements) // fails only if there is none
 	if slices.ContainsFunc(statements, func(s json.RawMessage) bool { return string(s) == denyEverybody }) {
 		return trust, true
 	}

@@ -112,24 +112,12 @@ type editedPolicy struct {
 // Only statements that allow something to everyone are edited, and only if they have no condition except the prefix of
 // a listing. They are decoded into publicAllows. All other statements go into Statement with their original text.
 func splitPolicy(document []byte) (*editedPolicy, error) {
-	if len(document) == 0 {
-		return &editedPolicy{Version: "2012-10-17"}, nil
+	stored, err := ReadSharePolicy(document, "")
+	if err != nil {
+		return nil, err
 	}
-
-	var stored struct {
-		ID, Version string
-		Statement   json.RawMessage
-	}
-	if err := json.Unmarshal(document, &stored); err != nil {
-		return nil, malformed("This policy is not valid: %v", err)
-	}
-	var statements []json.RawMessage
-	if json.Unmarshal(stored.Statement, &statements) != nil { // a single statement needs no list
-		statements = []json.RawMessage{stored.Statement}
-	}
-
-	policy := &editedPolicy{ID: stored.ID, Version: stored.Version}
-	for _, text := range statements {
+	policy := &editedPolicy{ID: stored.id, Version: stored.version}
+	for _, text := range stored.statements {
 		// Decoding fails for an element that minioStatement lacks, such as NotPrincipal. Such a statement is kept.
 		stmt := new(minioStatement)
 		if err := decodeStrictly(text, stmt); err == nil && stmt.isSimplePublicAllow() {

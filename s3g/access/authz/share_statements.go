@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/policylist"
 )
 
 // Share is the access of one user to one folder.
@@ -89,16 +91,12 @@ func ReadSharePolicy(document []byte, bucket string) (*SharePolicy, error) {
 	}
 	var stored struct {
 		ID, Version string
-		Statement   json.RawMessage
+		Statement   policylist.OneOrMany[json.RawMessage]
 	}
 	if err := json.Unmarshal(document, &stored); err != nil {
 		return nil, malformed("This policy is not valid: %v", err)
 	}
-	p := &SharePolicy{bucket: bucket, id: stored.ID, version: stored.Version}
-	if json.Unmarshal(stored.Statement, &p.statements) != nil { // a single statement needs no list
-		p.statements = []json.RawMessage{stored.Statement}
-	}
-	return p, nil
+	return &SharePolicy{bucket: bucket, id: stored.ID, version: stored.Version, statements: stored.Statement}, nil
 }
 
 // Shares returns the shares in the order of the policy.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/policylist"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
@@ -338,15 +339,11 @@ func policyOf(s *iam.State, u *iam.Identity) string {
 		Statement []json.RawMessage
 	}{"2012-10-17", []json.RawMessage{}}
 	for _, document := range documentsOf(s, u) {
-		var list struct{ Statement []json.RawMessage }
-		var one struct{ Statement json.RawMessage }
-		// Statement is either a list or a single statement. One of the two fits, because stored policies are valid.
-		switch {
-		case json.Unmarshal([]byte(document), &list) == nil:
-			all.Statement = append(all.Statement, list.Statement...)
-		case json.Unmarshal([]byte(document), &one) == nil:
-			all.Statement = append(all.Statement, one.Statement)
+		var policy struct {
+			Statement policylist.OneOrMany[json.RawMessage]
 		}
+		_ = json.Unmarshal([]byte(document), &policy) // stored policies are valid
+		all.Statement = append(all.Statement, policy.Statement...)
 	}
 	text, err := json.Marshal(all)
 	if err != nil { // valid JSON can always be encoded
