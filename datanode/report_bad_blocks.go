@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/mini-ozone/mini-ozone/internal/shorttext"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -100,6 +101,5 @@ func (b *badBlocks) repaired(container uint64, locals []uint64) {
 
 // oneLine shortens text for a report. The result is valid UTF-8, or no heartbeat with it could be sent.
 func oneLine(text string) string {
-	text = strings.Join(strings.Fields(text), " ")
-	return strings.ToValidUTF8(text[:min(len(text), 300)], "?")
+	return shorttext.Cut(strings.Join(strings.Fields(text), " "), 300, "")
 }

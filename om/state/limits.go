@@ -2,12 +2,12 @@ package state
 
 import (
 	"cmp"
-	"strings"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/shorttext"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -89,9 +89,4 @@ func errorResponse(err error) *commonpb.Error {
 	return e
 }
 
-func short(s string) string {
-	if len(s) > maxMessage {
-		s = s[:maxMessage-3] + "..."
-	}
-	return strings.ToValidUTF8(s, "?")
-}
+func short(s string) string { return shorttext.Cut(s, maxMessage, "...") }

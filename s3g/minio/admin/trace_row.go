@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
+	"github.com/mini-ozone/mini-ozone/internal/shorttext"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -51,14 +52,6 @@ func hasFailed(o *request.Outcome) bool {
 // maxRowText is the length in bytes at which a text of a row is cut off. The longest key fits.
 const maxRowText = 1100
 
-// rowText returns a short copy of text. A substring would keep the whole request line in memory.
-func rowText(text string) string {
-	if len(text) > maxRowText {
-		text = text[:maxRowText] + redact.Ellipsis
-	}
-	return strings.Clone(strings.ToValidUTF8(text, "?"))
-}
-
 // newTraceRow returns the row of a request that has ended.
 func newTraceRow(o *request.Outcome, secure bool) *traceRow {
 	row := summarize(o, secure)
@@ -66,7 +59,8 @@ func newTraceRow(o *request.Outcome, secure bool) *traceRow {
 	for _, text := range []*string{
 		&row.Operation, &row.Bucket, &row.Key, &row.User, &row.Reason, &row.Action, &row.Resource,
 	} {
-		*text = rowText(*text)
+		// A substring would keep the whole request line in memory.
+		*text = strings.Clone(shorttext.Cut(*text, maxRowText, redact.Ellipsis))
 	}
 	lacksBucket := row.Bucket == "" || row.Code == s3err.NoSuchBucket.Code || row.Code == s3err.InvalidBucketName.Code
 	isWholeKey := row.Key == key && !strings.HasSuffix(key, redact.Ellipsis)
