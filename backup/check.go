@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup/backend"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -45,11 +46,11 @@ func (w *Writer) CheckDue() bool {
 }
 
 // isCheckBackingOff reports whether the last check of the repository began too recently for another attempt. A check
-// downloads many files, so w.checkPause grows with each failure.
+// downloads many files, so the pause grows with each failure.
 func (w *Writer) isCheckBackingOff() bool {
-	longestPause := w.checkPeriod() / 24             // an hour, with the usual period of a day
-	sinceLastCheck := time.Since(w.checkBegan).Abs() // the clock may have been set back
-	return sinceLastCheck < min(w.checkPause, longestPause)
+	// The longest pause is an hour, with the usual period of a day.
+	pause := ticks.Backoff{First: 30 * time.Second, Longest: w.checkPeriod() / 24}.After(w.checksInARow)
+	return time.Since(w.checkBegan).Abs() < pause // the clock may have been set back
 }
 
 // failureCallsForCheck reports whether the repository should be checked ahead of schedule, because the last check or
@@ -111,11 +112,7 @@ func (w *Writer) Check(ctx context.Context) (Checked, error) {
 func (w *Writer) beginCheck() *check {
 	w.checkBegan = time.Now()
 	w.checking = true
-
-	// A check downloads many files, so retries back off exponentially. CheckDue enforces the pause, and endCheck resets
-	// it after a success.
-	const shortestPause = 30 * time.Second
-	w.checkPause = min(max(2*w.checkPause, shortestPause), day)
+	w.checksInARow++ // endCheck resets it after a success
 
 	return &check{
 		store:           w.store,
@@ -142,7 +139,7 @@ func (w *Writer) endCheck(c *check) (Checked, error) {
 		// Every failed backup round asks for another check. While rounds fail, keep the backoff, or the checks would
 		// run back to back.
 		if !w.lastRoundFailed {
-			w.checkPause = 0
+			w.checksInARow = 0
 		}
 	}
 	return c.Checked, c.err

@@ -145,7 +145,7 @@ func TestWhenACheckIsDue(t *testing.T) {
 		"the chain ends":      {func(w *Writer) { w.baseTime = now.Add(-day) }, true},
 	} {
 		w := &Writer{keep: 30 * day, verifiedAt: now.Add(-3 * time.Hour), baseTime: now, lastPoint: Point{Time: now},
-			checkPause: day}
+			checksInARow: 20}
 		w.header.Index = 1
 		c.change(w)
 		wantEqual(t, name, w.CheckDue(), c.want)

@@ -73,7 +73,7 @@ type Writer struct {
 	incrementBytesOverLimit int64           // bytes by which the changes in the chain exceed half of its base
 	verifiedAt              time.Time       // when the last check has succeeded
 	checkBegan              time.Time       // when it began, with whatever result
-	checkPause              time.Duration   // grows while checks or rounds fail, because each check reads many packs
+	checksInARow            int             // grows while checks or rounds fail, because each check reads many packs
 
 	checking        bool             // a check has begun, and relies on the packs that the catalog had then
 	referencedFiles *referencedFiles // nil unless the repository is full

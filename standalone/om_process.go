@@ -90,9 +90,7 @@ const longestPause = time.Minute
 
 // pauseAfterFailure logs the last of some failures in a row, and returns the delay before om starts again.
 func pauseAfterFailure(log zerolog.Logger, err error, folder string, failures int) time.Duration {
-	// The pauses are 250 ms, 500 ms, 1 s and so on. Ten doublings exceed longestPause, and many more would overflow.
-	doublings := min(failures, 10)
-	pause := min((125*time.Millisecond)<<doublings, longestPause)
+	pause := ticks.Backoff{First: 250 * time.Millisecond, Longest: longestPause}.After(failures)
 	log.Error().Err(err).Str("folder", folder).Dur("again_in", pause).Msg("the metadata server has failed")
 	return pause
 }

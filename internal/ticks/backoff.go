@@ -15,5 +15,13 @@ func (b *Backoff) Next() time.Duration {
 	return b.last
 }
 
+// After returns the pause after a number of failures in a row, for callers who count them anyway.
+func (b Backoff) After(failures int) (pause time.Duration) {
+	for b.Reset(); failures > 0 && pause < b.Longest; failures-- {
+		pause = b.Next() // of a copy
+	}
+	return pause
+}
+
 // Reset makes the next pause First again.
 func (b *Backoff) Reset() { b.last = 0 }

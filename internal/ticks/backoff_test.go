@@ -15,4 +15,9 @@ func TestBackoff(t *testing.T) {
 		}
 		b.Reset()
 	}
+	for failures, want := range map[int]time.Duration{0: 0, 1: 2, 3: 8, 4: 9, 1 << 30: 9} {
+		if got := b.After(failures); got != want {
+			t.Errorf("after %d failures: got %v, want %v", failures, got, want)
+		}
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -116,14 +117,12 @@ func (r *running) repeatUrgentCheck(key replicaKey, task *task) {
 func (r *running) endAsFailed(key replicaKey, task *task, now time.Time) {
 	delete(r.tasks, key)
 
-	earlierFailures := r.failures[key].count
-	doublings := min(earlierFailures, 10) // bounded, so that the shift cannot overflow
-	longestBackoff := max(maxRetryDelay, r.cfg.Interval)
-	backoff := min(r.cfg.Interval<<doublings, longestBackoff)
+	count := r.failures[key].count + 1
+	backoff := ticks.Backoff{First: r.cfg.Interval, Longest: max(maxRetryDelay, r.cfg.Interval)}
 	r.failures[key] = failure{
-		count:  earlierFailures + 1,
+		count:  count,
 		reason: cmp.Or(task.reason, "a copy was not completed"),
-		until:  now.Add(backoff),
+		until:  now.Add(backoff.After(count)),
 		lost:   task.lost,
 	}
 
