@@ -27,6 +27,7 @@ func (s *Server) roles(ctx context.Context) (*ompb.Response, error) {
 		role := membership.RoleOf(s.withAddress(m.Role))
 		role.Clock = s.member.ClockTrouble(m.ID)
 		role.Trouble = m.Trouble()
+		role.Answers = m.Answers
 		list.Roles = append(list.Roles, role)
 	}
 	return &ompb.Response{Result: &ompb.Response_Roles{Roles: list}}, nil

@@ -85,8 +85,10 @@ const (
 // started, and callers should slow down.
 const Busy = "busy"
 
-// NoDatanodes is part of the Message of an Unavailable if too few datanodes work for a write. It cannot be a Detail,
-// which older clients would take for the leader's address.
+// DatanodesDown is the Reason of an Unavailable if too few datanodes work for a write.
+const DatanodesDown Code = "DATANODES_DOWN"
+
+// NoDatanodes is part of the Message of such an error. Gateways of the previous release look for these words.
 const NoDatanodes = "found too few datanodes to write to"
 
 // Retired is the Detail of om's ContainerNotFound for a container of which om knows that nothing is needed any more.

@@ -19,6 +19,7 @@ type Error struct {
 	Code    Code
 	Message string
 	Detail  string
+	Reason  Code  // more precise than Code, for the few callers who care; usually ""
 	Err     error // cause, not sent over the wire
 }
 
@@ -35,9 +36,18 @@ func Wrap(code Code, err error, format string, args ...any) error {
 	}
 	msg := fmt.Sprintf(format, args...)
 	if inner, ok := errors.AsType[*Error](err); ok {
-		return &Error{Code: inner.Code, Message: msg + ": " + inner.Message, Detail: inner.Detail, Err: err}
+		return &Error{Code: inner.Code, Message: msg + ": " + inner.Message, Detail: inner.Detail,
+			Reason: inner.Reason, Err: err}
 	}
 	return &Error{Code: code, Message: msg + ": " + err.Error(), Err: err}
+}
+
+// Because sets the Reason of an error that New or Wrap has just made, and returns the error.
+func Because(reason Code, err error) error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		e.Reason = reason
+	}
+	return err
 }
 
 // Error returns `CODE message`, as Ozone's command line prints errors.
@@ -51,10 +61,10 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Is makes errors.Is(err, ozerr.KeyNotFound) true for any Error with this code.
+// Is makes errors.Is(err, ozerr.KeyNotFound) true for any Error with this code or reason.
 func (e *Error) Is(target error) bool {
 	c, ok := target.(Code)
-	return ok && c == e.Code
+	return ok && (c == e.Code || (c != "" && c == e.Reason))
 }
 
 // Error implements error, so that errors.Is accepts a Code as its target.

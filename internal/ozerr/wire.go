@@ -12,7 +12,7 @@ func ToProto(err error) *commonpb.Error {
 		return nil
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
-		return &commonpb.Error{Code: string(e.Code), Message: e.Message, Detail: e.Detail}
+		return &commonpb.Error{Code: string(e.Code), Message: e.Message, Detail: e.Detail, Reason: string(e.Reason)}
 	}
 	return &commonpb.Error{Code: string(CodeOf(err)), Message: err.Error()}
 }
@@ -22,5 +22,5 @@ func FromProto(p *commonpb.Error) error {
 	if p == nil || p.Code == "" {
 		return nil
 	}
-	return &Error{Code: Code(p.Code), Message: p.Message, Detail: p.Detail}
+	return &Error{Code: Code(p.Code), Message: p.Message, Detail: p.Detail, Reason: Code(p.Reason)}
 }

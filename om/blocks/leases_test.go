@@ -155,6 +155,9 @@ func TestLeasesWithFewDatanodes(t *testing.T) {
 		if got := ozerr.CodeOf(err); got != c.want {
 			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
 		}
+		if c.name == "two have failed" && !errors.Is(err, ozerr.DatanodesDown) {
+			t.Errorf("%s: got %#v, want the reason %s", c.name, err, ozerr.DatanodesDown)
+		}
 		if err != nil && m.OpenContainers() > 0 {
 			t.Errorf("%s: the refused request has opened %d containers, want none", c.name, m.OpenContainers())
 		}

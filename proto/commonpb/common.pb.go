@@ -313,6 +313,7 @@ type Error struct {
 	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`       // an ozerr.Code
 	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"` // one line for a person
 	Detail        string                 `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`   // e.g. the leader's address with NOT_LEADER
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`   // a more precise ozerr.Code, if there is one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -368,6 +369,13 @@ func (x *Error) GetDetail() string {
 	return ""
 }
 
+func (x *Error) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 var File_commonpb_common_proto protoreflect.FileDescriptor
 
 const file_commonpb_common_proto_rawDesc = "" +
@@ -392,11 +400,12 @@ const file_commonpb_common_proto_rawDesc = "" +
 	"\amachine\x18\x06 \x01(\tR\amachine\"6\n" +
 	"\bEncoding\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\rR\x04data\x12\x16\n" +
-	"\x06parity\x18\x03 \x01(\rR\x06parity\"M\n" +
+	"\x06parity\x18\x03 \x01(\rR\x06parity\"e\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\tR\x06detailB1Z/github.com/mini-ozone/mini-ozone/proto/commonpbb\x06proto3"
+	"\x06detail\x18\x03 \x01(\tR\x06detail\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reasonB1Z/github.com/mini-ozone/mini-ozone/proto/commonpbb\x06proto3"
 
 var (
 	file_commonpb_common_proto_rawDescOnce sync.Once

@@ -15024,8 +15024,9 @@ type Role struct {
 	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"` // LEADER, FOLLOWER, LEARNER; in GetGroup's response of an empty om ""
 	RaftAddress   string                 `protobuf:"bytes,4,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
-	Clock         string                 `protobuf:"bytes,100,opt,name=clock,proto3" json:"clock,omitempty"`     // "" if its clock is good; else what is wrong, in words
-	Trouble       string                 `protobuf:"bytes,101,opt,name=trouble,proto3" json:"trouble,omitempty"` // "" if it answers and is configured; else what is wrong, in words
+	Clock         string                 `protobuf:"bytes,100,opt,name=clock,proto3" json:"clock,omitempty"`      // "" if its clock is good; else what is wrong, in words
+	Trouble       string                 `protobuf:"bytes,101,opt,name=trouble,proto3" json:"trouble,omitempty"`  // "" if it answers and is configured; else what is wrong, in words
+	Answers       bool                   `protobuf:"varint,102,opt,name=answers,proto3" json:"answers,omitempty"` // an om of the previous release does not set it, so it counts only beside trouble
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15100,6 +15101,13 @@ func (x *Role) GetTrouble() string {
 		return x.Trouble
 	}
 	return ""
+}
+
+func (x *Role) GetAnswers() bool {
+	if x != nil {
+		return x.Answers
+	}
+	return false
 }
 
 // GetBackup reads a backup of all metadata in parts. The first call has no id. It makes a new
@@ -25189,14 +25197,15 @@ const file_ompb_om_proto_rawDesc = "" +
 	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12$\n" +
 	"\rfeature_level\x18\xb4\x01 \x01(\rR\ffeatureLevel\x12(\n" +
 	"\x0fsupported_level\x18\xb5\x01 \x01(\rR\x0esupportedLevel\x12\x17\n" +
-	"\x06outage\x18\xb6\x01 \x01(\tR\x06outage\"\x97\x01\n" +
+	"\x06outage\x18\xb6\x01 \x01(\tR\x06outage\"\xb1\x01\n" +
 	"\x04Role\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12!\n" +
 	"\fraft_address\x18\x04 \x01(\tR\vraftAddress\x12\x14\n" +
 	"\x05clock\x18d \x01(\tR\x05clock\x12\x18\n" +
-	"\atrouble\x18e \x01(\tR\atrouble\"\xaa\x02\n" +
+	"\atrouble\x18e \x01(\tR\atrouble\x12\x18\n" +
+	"\aanswers\x18f \x01(\bR\aanswers\"\xaa\x02\n" +
 	"\tGetBackup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x19\n" +
