@@ -74,13 +74,14 @@ func (s *Store) CreateUpload(ctx context.Context, ref client.KeyRef, o client.Up
 }
 
 // DeleteBucket implements storage.Buckets. Its error says if snapshots are the reason why a bucket is not empty.
+// S3 has no code for that, so programs get the folder of the snapshots as Key.
 func (s *Store) DeleteBucket(ctx context.Context, ref client.BucketRef, expectedOwner string) error {
 	err := s.Store.DeleteBucket(ctx, ref, expectedOwner)
 	if errors.Is(err, ozerr.BucketNotEmpty) {
 		if b, _ := s.GetBucket(ctx, ref, expectedOwner); b.History != nil && b.History.Snapshots > 0 {
 			return s3err.BucketNotEmpty.With(
 				"The bucket you tried to delete has snapshots, which an administrator must delete first.").
-				WithField("BucketName", ref.Bucket)
+				WithField("BucketName", ref.Bucket).WithField("Key", snapshotpath.Root)
 		}
 	}
 	return err

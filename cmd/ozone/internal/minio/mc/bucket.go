@@ -14,6 +14,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/sse"
 	"github.com/minio/minio-go/v7/pkg/tags"
 	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
 )
 
 func (s *session) newMakeBucketCommand() *cobra.Command {
@@ -85,7 +87,9 @@ func (s *session) newRemoveBucketCommand() *cobra.Command {
 		}
 		err := t.RemoveBucket(ctx, t.bucket)
 		// The deletion is tried first, so that --force does not empty a bucket that could not be deleted anyway.
-		emptyingMayHelp := err != nil && !refusedEvenIfEmpty(err)
+		refusal := minio.ToErrorResponse(err)
+		hasSnapshots := refusal.Key == snapshotpath.Root
+		emptyingMayHelp := err != nil && refusal.Code != minio.AccessDenied && !hasSnapshots
 		if force && emptyingMayHelp {
 			all := func(minio.ObjectInfo) bool { return true }
 			if err := s.removeAll(ctx, t, &removal{recursive: true, versions: true}, all); err != nil {
@@ -98,13 +102,6 @@ func (s *session) newRemoveBucketCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&force, "force", false, "delete the objects too")
 	cmd.Flags().Bool("dangerous", false, "no effect")
 	return cmd
-}
-
-// refusedEvenIfEmpty reports whether an error of DeleteBucket shows that the bucket would be emptied in vain. S3 has
-// no error code for snapshots, so only the message tells.
-func refusedEvenIfEmpty(err error) bool {
-	e := minio.ToErrorResponse(err)
-	return e.Code == minio.AccessDenied || strings.Contains(e.Message, "has snapshots")
 }
 
 func (s *session) newVersionCommand() *cobra.Command {
