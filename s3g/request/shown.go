@@ -182,6 +182,12 @@ func (o *Outcome) Message() string {
 	return o.cutMessage(Translate(o.request, o.err).Message)
 }
 
+// ErrorHasField reports whether the request's error document has an element. That tells errors with one code apart.
+func (o *Outcome) ErrorHasField(name string) bool {
+	e, ok := errors.AsType[*s3err.Error](o.err)
+	return ok && slices.ContainsFunc(e.Fields, func(f s3err.Field) bool { return f.Name == name })
+}
+
 // IsErrorOfStore reports whether the error comes from om or a datanode, so that Reason has their words.
 func (o *Outcome) IsErrorOfStore() bool {
 	_, ok := errors.AsType[*ozerr.Error](o.err)

@@ -132,11 +132,7 @@ function reasonOf({ code, reason = '', action, resource, user }) {
   }
   if (code === 'InvalidAccessKeyId') return 'The access key is unknown, disabled or expired.';
   const message = reason.replace(`${code}: `, '');
-  if (message.startsWith('The request signature we calculated')) {
-    return 'The secret key is wrong, or the host, path or headers were changed after the request was signed.';
-  }
-  if (message.endsWith(' ')) return message + '…'; // the gateway has cut off a quotation of credentials
-  return message.startsWith('Request has expired') ? 'The presigned link has expired.' : message;
+  return message.endsWith(' ') ? message + '…' : message; // the gateway has cut off a quotation of credentials
 }
 
 /** Returns the bucket and the key of a request, as a link if they name an object. */

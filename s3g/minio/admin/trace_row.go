@@ -89,6 +89,10 @@ func summarize(o *request.Outcome, secure bool) traceRow {
 	case o.ClientHasGone():
 		s.Code = "ClientDisconnected" // as in MinIO
 		s.Reason = "The client has closed the connection, or stopped reading, before the end of the response."
+	case o.ErrorHasField("StringToSign"): // for these two, the words of S3 do not help
+		s.Reason = "The secret key is wrong, or the host, path or headers were changed after the request was signed."
+	case o.ErrorHasField("Expires"):
+		s.Reason = "The presigned link has expired."
 	case o.IsErrorOfStore() && !hidesCause(o.Status):
 		s.Reason = o.Message()
 	default:

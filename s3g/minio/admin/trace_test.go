@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
@@ -108,5 +111,26 @@ func TestConsoleTraceBeginsWithTheLastFailures(t *testing.T) {
 	}
 	if got := earlierLines(t, s3, ""); len(got) > 0 {
 		t.Errorf("mc admin trace begins with %q, want only live requests", got)
+	}
+}
+
+func TestConsoleTraceExplainsRefusedSignatures(t *testing.T) {
+	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", "admin"),
+		ozonetest.Set("mini.s3g.root.secret.key", "admin-secret"))
+	s3 := s3raw.New(store.Endpoint())
+	s3.Do(t.Context(), "GET", "/photos/a?AWSAccessKeyId=admin&Signature=c2ln&Expires=1", nil)
+	s3.Sign = s3raw.SignAs("admin", "wrong")
+	s3.Do(t.Context(), "GET", "/photos/b", nil)
+	s3.Sign = func(r *http.Request) error { // the admin API is signed without a region
+		keys := aws.Credentials{AccessKeyID: "admin", SecretAccessKey: "admin-secret"}
+		r.Header.Set(s3raw.PayloadHash, "UNSIGNED-PAYLOAD")
+		return v4.NewSigner().SignHTTP(r.Context(), keys, r, "UNSIGNED-PAYLOAD", "s3", "", time.Now())
+	}
+
+	rows := strings.Join(earlierLines(t, s3, "?ozone-rows"), "\n")
+	for _, want := range []string{"The presigned link has expired.", "The secret key is wrong"} {
+		if !strings.Contains(rows, want) {
+			t.Errorf("got the rows %s, want %q in them", rows, want)
+		}
 	}
 }
