@@ -1,5 +1,5 @@
 // Package s3client sends requests to another S3 store, with exactly the headers that the caller gives. It describes,
-// compares and writes versions for the import and for replication, which keep only their rules for conflicts.
+// compares and writes versions for import, restore and replication, which keep only their rules for conflicts.
 package s3client
 
 import (
@@ -30,6 +30,8 @@ type Endpoint struct {
 	Authorities                        *x509.CertPool // that may sign the certificate of the store; nil: the system's
 	// Transport replaces the network, for a store in this process.
 	Transport http.RoundTripper
+	// ErrUnreadable is wrapped by the error of a copy whose content breaks off. nil: that error names the URL.
+	ErrUnreadable error
 }
 
 // stalled is how long a connection may make no progress.
@@ -40,7 +42,7 @@ const maxDocument = 256 << 10
 
 // Client is a client of one store.
 type Client struct {
-	URL  string
+	Endpoint
 	Core *minio.Core
 	HTTP *http.Client
 
@@ -83,7 +85,8 @@ func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, e
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "the address %q", u.Host)
 	}
-	return &Client{URL: u.Scheme + "://" + u.Host, Core: core, HTTP: &http.Client{Transport: transport},
+	e.URL = u.Scheme + "://" + u.Host
+	return &Client{Endpoint: e, Core: core, HTTP: &http.Client{Transport: transport},
 		Guard: func() error { return nil }}, nil
 }
 

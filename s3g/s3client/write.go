@@ -223,8 +223,12 @@ func (s *Client) putDocument(ctx context.Context, r Request, doc any) error {
 	if err != nil {
 		return err
 	}
+	return s.putText(ctx, r, text)
+}
+
+func (s *Client) putText(ctx context.Context, r Request, text []byte) error {
 	sum := md5.Sum(text)
 	Body{Reader: bytes.NewReader(text), Size: int64(len(text)), MD5: hex.EncodeToString(sum[:])}.addTo(&r)
-	_, err = s.Send(ctx, r)
+	_, err := s.Send(ctx, r)
 	return err
 }

@@ -42,7 +42,7 @@ func (b *bucketImport) reportBucketACL(ctx context.Context) error {
 func (b *bucketImport) lostGrants(ctx context.Context,
 	atSource, atDestination version) (acl *accessControlPolicy, description string, err error) {
 	var lost []string
-	err = b.patience.retry(ctx, func() (err error) {
+	err = b.Retry(ctx, func() (err error) {
 		if acl, err = b.from.acl(ctx, atSource); acl == nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (s *store) acl(ctx context.Context, v version) (*accessControlPolicy, error
 	if err != nil {
 		return nil, err
 	}
-	doc, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
+	doc, err := io.ReadAll(io.LimitReader(resp.Body, s3client.MaxSetting))
 	if err := errors.Join(err, resp.Body.Close()); err != nil {
 		return nil, err
 	}

@@ -101,7 +101,7 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	if err := b.compareSettings(ctx, beforeObjects); err != nil {
 		return err
 	}
-	if err := b.patience.retry(ctx, func() error { return b.inspectPublicPolicy(ctx) }); err != nil {
+	if err := b.Retry(ctx, func() error { return b.inspectPublicPolicy(ctx) }); err != nil {
 		return fmt.Errorf("read the bucket policy in Mini Ozone: %w", err)
 	}
 	return b.stopWithoutEncryption()
@@ -137,7 +137,7 @@ func (b *bucketImport) inspectSource(ctx context.Context) error {
 	if err := b.inspectBlock(ctx); err != nil {
 		return fmt.Errorf("read the public access block of the source: %w", err)
 	}
-	b.sourceVersioningStatus = versioningStatus(versioning)
+	b.sourceVersioningStatus = s3client.VersioningStatus(versioning)
 	b.sourceVersioned = b.sourceVersioningStatus != ""
 	b.sourceHasLock = lock != nil
 	return nil
@@ -165,7 +165,7 @@ func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
 	}
 	if b.Exclusive {
 		if err := b.finishKilledAttempt(ctx); err != nil {
-			return b.storeError(b.to, err) // the check would not notice what is left undone
+			return b.DestinationError(err) // the check would not notice what is left undone
 		}
 	}
 	return b.enableVersioningAndLock(ctx)
@@ -233,7 +233,7 @@ func (b *bucketImport) prepareVersioning(ctx context.Context) error {
 		return nil
 	}
 
-	lockNeedsVersioning := b.sourceHasLock && versioningStatus(destinationConfig) != minio.Enabled
+	lockNeedsVersioning := b.sourceHasLock && s3client.VersioningStatus(destinationConfig) != minio.Enabled
 	if destinationConfig == nil || lockNeedsVersioning {
 		// If the source has object lock, its status is Enabled, because S3 allows no other.
 		destinationConfig = versioningDocument(b.sourceVersioningStatus)
@@ -242,7 +242,7 @@ func (b *bucketImport) prepareVersioning(ctx context.Context) error {
 		}
 	}
 	// Remember a suspension, because it has to be lifted while versions are copied.
-	b.destinationSuspended = versioningStatus(destinationConfig) == minio.Suspended
+	b.destinationSuspended = s3client.VersioningStatus(destinationConfig) == minio.Suspended
 	return nil
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // errChanged means that the object has changed in one of the stores since it was listed.
-var errChanged = errors.New("the object changes faster than it can be copied")
+const errChanged = s3client.Refusal("the object changes faster than it can be copied")
 
 // maxRelists is how often the comparison of an object starts again because the object has changed.
 const maxRelists = 4
@@ -324,7 +324,7 @@ func (o *objectImport) handleOnlyAtDestination(ctx context.Context, listed versi
 		// remove deletes the version only if it has this ETag. Taking the ETag from the listing protects a version that
 		// has been written since then.
 		metadata.ETag = listed.ETag
-		return o.patience.retry(ctx, func() error { return o.remove(ctx, metadata) })
+		return o.Retry(ctx, func() error { return o.remove(ctx, metadata) })
 	})
 }
 
@@ -340,7 +340,7 @@ func (o *objectImport) sourceHasUnlistedOriginal(ctx context.Context, unmatchedC
 		original.ID = "" // ask by key alone, because the source does not know the destination's version ids
 	}
 
-	err := o.patience.retry(ctx, func() error {
+	err := o.Retry(ctx, func() error {
 		_, err := o.source.head(ctx, original)
 		return err
 	})

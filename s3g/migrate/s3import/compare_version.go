@@ -111,7 +111,7 @@ func (o *objectImport) fixOrReportVersion(ctx context.Context, original version,
 // headAtDestination reads the metadata of a version at the destination, except for its tags. It retries after temporary
 // errors.
 func (o *objectImport) headAtDestination(ctx context.Context, listed version) (metadata version, err error) {
-	err = o.patience.retry(ctx, func() (err error) {
+	err = o.Retry(ctx, func() (err error) {
 		metadata, err = o.to.head(ctx, listed)
 		return err
 	})
@@ -122,7 +122,7 @@ func (o *objectImport) headAtDestination(ctx context.Context, listed version) (m
 // metadata, including tags and locks. It retries after temporary errors.
 func (o *objectImport) readMetadataOfBoth(ctx context.Context,
 	sourceEntry, destinationEntry version) (source, destination version, err error) {
-	err = o.patience.retry(ctx, func() (err error) {
+	err = o.Retry(ctx, func() (err error) {
 		if destination, err = o.to.head(ctx, destinationEntry); err != nil {
 			return err
 		}
@@ -198,7 +198,7 @@ func (o *objectImport) storableRetention(original version) s3client.Retention {
 func (o *objectImport) applyUpdates(ctx context.Context, updates []func() error) error {
 	var firstErr error
 	for _, update := range updates {
-		if err := o.patience.retry(ctx, update); err != nil && firstErr == nil {
+		if err := o.Retry(ctx, update); err != nil && firstErr == nil {
 			firstErr = err
 		}
 	}

@@ -5,11 +5,9 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -43,14 +41,14 @@ func (o *objectImport) copy(ctx context.Context, original version) error {
 	if original.Marker || !o.needsPlaceholders() { // a delete marker never has a retention
 		return nil
 	}
-	return o.patience.retry(ctx, func() error { return o.liftPlaceholder(ctx, job.atDestination(original)) })
+	return o.Retry(ctx, func() error { return o.liftPlaceholder(ctx, job.atDestination(original)) })
 }
 
 // writeCopy creates a version at the destination in the way that suits the original: as a delete marker, with a single
 // PUT, or with a multipart upload.
 func (b *bucketImport) writeCopy(ctx context.Context, job versionCopy) error {
 	if job.Marker {
-		return b.patience.retry(ctx, func() error { return b.to.PutMarker(ctx, job.atDestination(job.version)) })
+		return b.Retry(ctx, func() error { return b.to.PutMarker(ctx, job.atDestination(job.version)) })
 	}
 	if !isMD5(job.ETag) { // typically a multipart object, whose ETag has a suffix such as "-3"
 		return b.copyMultipart(ctx, job)
@@ -152,18 +150,7 @@ func mapToErrChanged(err error) error {
 
 // copyWhole copies a version with one PUT.
 func (b *bucketImport) copyWhole(ctx context.Context, c versionCopy) error {
-	return b.transfer(ctx, func() error { return b.tryCopyWhole(ctx, c) })
-}
-
-// transfer calls f, which copies bytes, when a slot is free, and again after temporary errors.
-func (b *bucketImport) transfer(ctx context.Context, f func() error) error {
-	return b.patience.retry(ctx, func() error {
-		if err := b.slots.Acquire(ctx, 1); err != nil {
-			return err
-		}
-		defer b.slots.Release(1)
-		return f()
-	})
+	return b.Transfer(ctx, func() error { return b.tryCopyWhole(ctx, c) })
 }
 
 func isMD5(etag string) bool {
@@ -172,7 +159,7 @@ func isMD5(etag string) bool {
 }
 
 // errNoDigest means that the source has no digest with which the content of an object could be verified.
-var errNoDigest = errors.New("the source has no digest of the object")
+const errNoDigest = s3client.Refusal("the source has no digest of the object")
 
 // tryCopyWhole makes one attempt to copy a version by streaming a GET from the source into a PUT at the destination.
 // The PUT carries the source's MD5 or checksum, so that the destination can verify the content.
@@ -208,7 +195,7 @@ func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error 
 
 	// If a client has written the object meanwhile, the preconditions fail.
 	put := func(body s3client.Body) error { return b.to.Put(ctx, metadata, body, job.preconditions) }
-	err = b.putWithProgress(body, put)
+	err = b.PutWithProgress(body, put)
 	if job.Stored == nil || minio.ToErrorResponse(err).Code != "BadDigest" {
 		return mapToErrChanged(err)
 	}
@@ -234,45 +221,6 @@ func (b *bucketImport) computeMD5(ctx context.Context, v version) (string, error
 	sum := md5.New()
 	_, err = io.Copy(sum, content)
 	return hex.EncodeToString(sum.Sum(nil)), err
-}
-
-// putWithProgress passes a body to put, and adds its bytes to the progress. If put fails because the source could not
-// be read, the error names the source.
-func (b *bucketImport) putWithProgress(body s3client.Body, put func(s3client.Body) error) error {
-	counted := &countingReader{r: body.Reader, total: &b.progress.CopiedBytes}
-	body.Reader = counted
-	err := put(body)
-	if err != nil {
-		b.progress.CopiedBytes.Add(-counted.n.Load())  // a retry counts them again
-		if cause := counted.err.Load(); cause != nil { // why the body was incomplete
-			err = *cause
-			if b.Restore {
-				err = sourceError(err)
-			} else if b.from != nil { // the errors of a folder name their file
-				err = fmt.Errorf("%s: %w", b.from.URL, err)
-			}
-		}
-	}
-	return err
-}
-
-// countingReader counts what is read from r. The transport may still read when a request has
-// failed, hence the atomic fields.
-type countingReader struct {
-	r     io.Reader
-	n     atomic.Int64
-	total *atomic.Int64
-	err   atomic.Pointer[error]
-}
-
-func (c *countingReader) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.n.Add(int64(n))
-	c.total.Add(int64(n))
-	if err != nil && err != io.EOF {
-		c.err.Store(new(err))
-	}
-	return n, err
 }
 
 // requestIfUnchanged sends a GET or HEAD for a version to the source, and asks for the checksums too. It returns

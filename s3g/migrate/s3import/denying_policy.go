@@ -61,7 +61,7 @@ func (b *bucketImport) bypassCopiedPolicy(ctx context.Context) {
 	}
 	var want []byte
 	// The comparison of the setting reports an error.
-	_ = b.patience.retry(ctx, func() (err error) {
+	_ = b.Retry(ctx, func() (err error) {
 		want, err = b.from.setting(ctx, b.name, "policy")
 		return err
 	})

@@ -130,7 +130,7 @@ func (im *importer) reportUnfixable(d Difference) {
 func (im *importer) applyFix(ctx context.Context, d Difference, fix func() error) error {
 	if err := fix(); err != nil {
 		im.recordFailure(d, s3client.Describe(err))
-		if fatal := im.fatalError(ctx, err); fatal != nil {
+		if fatal := im.FatalError(ctx, err); fatal != nil {
 			return fatal
 		}
 		if errors.Is(err, errChanged) {
@@ -162,10 +162,10 @@ func (im *importer) reportOrStop(ctx context.Context, subject Difference, err er
 	if err == nil {
 		return nil
 	}
-	if isAlreadyFatal(err) { // an inner step has decided to stop
+	if s3client.IsFatal(err) { // an inner step has decided to stop
 		return err
 	}
-	if fatal := im.fatalError(ctx, err); fatal != nil {
+	if fatal := im.FatalError(ctx, err); fatal != nil {
 		return fatal
 	}
 
@@ -176,34 +176,6 @@ func (im *importer) reportOrStop(ctx context.Context, subject Difference, err er
 		subject.Reason = step + subject.Reason
 	}
 	return im.fixOrReport(ctx, subject, nil /* no fix */)
-}
-
-// isAlreadyFatal reports whether the import itself has created err in order to stop. Only those errors have the type
-// *ozerr.Error; a failed request yields an S3 error or a network error.
-func isAlreadyFatal(err error) bool {
-	_, isOurs := errors.AsType[*ozerr.Error](err)
-	return isOurs
-}
-
-// fatalError examines the error of a failed request. It returns nil if other requests can still succeed, and otherwise
-// the error with which the import ends.
-func (im *importer) fatalError(ctx context.Context, err error) error {
-	switch {
-	case ctx.Err() != nil:
-		return im.storeError(im.to, ctx.Err())
-	case errors.Is(err, errChanged): // concerns only one object
-		return nil
-	case failsAllRequests(err):
-		// One of the stores refuses the credentials or is full. Probing both finds a store that refuses them.
-		if probeErr := im.checkReachable(ctx); probeErr != nil {
-			return probeErr
-		}
-		// Both stores still serve reads. That points to a failed write, and only the destination is written to.
-		return im.storeError(im.to, err)
-	case s3client.Status(err) == 0: // there was no response, so a store may be down
-		return im.checkReachable(ctx)
-	}
-	return nil
 }
 
 // maxFailures bounds the memory for the reasons of failures.

@@ -194,13 +194,13 @@ func targetsIn(doc []byte) (arns []string) {
 
 // RunFromFolder is Run with the folder of a single-drive MinIO as the source, after its Survey.
 func RunFromFolder(ctx context.Context, dir miniodisk.Folder, options Options, progress *Progress) error {
-	im, err := newImporter(options, progress)
+	im, err := newImporter(options, nil, progress)
 	if err != nil {
 		return err
 	}
 	defer im.to.Close()
 	im.useFolder(dir)
-	if err := im.checkReachable(ctx); err != nil {
+	if err := im.CheckReachable(ctx); err != nil {
 		return err
 	}
 	if im.Exclusive { // only a store can tell which users it refuses, so ask before hours of copying

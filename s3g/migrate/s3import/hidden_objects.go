@@ -82,7 +82,7 @@ func (b *bucketImport) withHidden(ctx context.Context, listing iter.Seq2[object,
 // findHidden returns the objects with the prefix of a group that are not in it, in any order.
 func (b *bucketImport) findHidden(ctx context.Context, g group) ([]object, error) {
 	var hidden []object
-	err := b.patience.retry(ctx, func() error {
+	err := b.Retry(ctx, func() error {
 		// MinIO answers a pattern that it cannot evaluate like one without a match.
 		ignore := func([]string, io.Reader) error { return nil }
 		if matches, err := b.from.inspectLevel(ctx, ".minio.sys", "format.jso?", ignore); matches == 0 {
@@ -95,7 +95,7 @@ func (b *bucketImport) findHidden(ctx context.Context, g group) ([]object, error
 		if err != nil {
 			break
 		}
-		err = b.patience.retry(ctx, func() error {
+		err = b.Retry(ctx, func() error {
 			unlisted, err := b.from.unlisted(ctx, b.name, part)
 			hidden = slices.AppendSeq(hidden, maps.Values(unlisted))
 			return err
@@ -232,7 +232,7 @@ func (b *bucketImport) confirmVersions(ctx context.Context, o object) ([]version
 	var versions []version
 	for _, stored := range o.versions {
 		var v version
-		err := b.patience.retry(ctx, func() (err error) {
+		err := b.Retry(ctx, func() (err error) {
 			v, err = b.from.Head(ctx, stored)
 			return err
 		})

@@ -17,15 +17,12 @@ package s3import
 import (
 	"cmp"
 	"context"
-	"errors"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -81,13 +78,12 @@ type Progress struct {
 // importer is a running import.
 type importer struct {
 	Options
-	from, to          *store              // from is nil for an export or a folder
-	bypass            *policyBypass       // the transport of to
-	source            source              // usually from; nil for an export
-	settings          settings            // usually those of from
-	sourceHasAdminAPI bool                // the source is MinIO, or has its admin API
-	slots             *semaphore.Weighted // one for each transfer
-	patience          patience
+	*s3client.Copier
+	from, to          *store        // from is nil for an export or a folder
+	bypass            *policyBypass // the transport of to
+	source            source        // usually from; nil for an export
+	settings          settings      // usually those of from
+	sourceHasAdminAPI bool          // the source is MinIO, or has its admin API
 	progress          *Progress
 	checking          bool            // this pass reports differences, and changes nothing
 	created           []*bucketImport // the buckets that this import has created
@@ -99,8 +95,9 @@ type importer struct {
 	remaining map[string]int    // how many differences of each kind the check has found
 }
 
-// newImporter returns an importer without a source. The caller closes its destination.
-func newImporter(o Options, p *Progress) (*importer, error) {
+// newImporter returns an importer that reads the store from, or has no source yet if that is nil. The caller closes its
+// destination.
+func newImporter(o Options, from *store, p *Progress) (*importer, error) {
 	o.Threads = max(o.Threads, 1)
 	o.To.Region = cmp.Or(o.To.Region, "us-east-1")
 	direct, err := newStore(o.To, minio.BucketLookupPath, o.Threads)
@@ -110,29 +107,32 @@ func newImporter(o Options, p *Progress) (*importer, error) {
 	bypass := &policyBypass{Client: direct.HTTP, to: o.To}
 	o.To.Transport = bypass
 	to, err := newStore(o.To, minio.BucketLookupPath, o.Threads)
-	return &importer{
-		Options: o, to: to, bypass: bypass, slots: semaphore.NewWeighted(int64(o.Threads)),
-		patience: patience(cmp.Or(o.Patience, 20*time.Second)), progress: p,
-		failures: map[string]string{}, remaining: map[string]int{},
-	}, err
+	if err != nil {
+		return nil, err
+	}
+	source := cmp.Or(from, new(store)).Client
+	copier := s3client.NewCopier("import", source, to.Client, o.Threads, o.Patience, &p.Progress)
+	return &importer{Options: o, Copier: copier, from: from, to: to, bypass: bypass, progress: p,
+		failures: map[string]string{}, remaining: map[string]int{}}, nil
 }
 
 // Run imports from a running S3 store: it copies what the destination lacks, and then checks that the stores agree. It
 // returns an error if the import had to stop, or if the stores still differ at the end.
 func Run(ctx context.Context, options Options, progress *Progress) error {
-	im, err := newImporter(options, progress)
+	from, err := newStore(options.From, minio.BucketLookupAuto, max(options.Threads, 1))
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	im, err := newImporter(options, from, progress)
 	if err != nil {
 		return err
 	}
 	defer im.to.Close()
-	if im.from, err = newStore(options.From, minio.BucketLookupAuto, im.Threads); err != nil {
-		return err
-	}
-	defer im.from.Close()
 	im.source = im.from
 	im.settings = im.from // bucket settings are read from the source itself, rather than from an exported file
 
-	if err := im.checkReachable(ctx); err != nil {
+	if err := im.CheckReachable(ctx); err != nil {
 		return err
 	}
 	if err := im.detectMinIO(ctx); err != nil {
@@ -196,7 +196,7 @@ func (im *importer) reconcileStores(ctx context.Context) error {
 
 	names, err := im.bucketNames(ctx)
 	if err != nil {
-		return im.storeError(im.from, err)
+		return im.SourceError(err)
 	}
 	if err := im.reconcileBuckets(ctx, names); err != nil {
 		return err
@@ -273,64 +273,6 @@ func (b *bucketImport) handleBucketFailure(ctx context.Context, cause error) err
 	return b.reportOrStop(ctx, entry, cause)
 }
 
-// checkReachable returns an error if one of the stores does not answer, or refuses the credentials.
-func (im *importer) checkReachable(ctx context.Context) error {
-	for _, s := range []*store{im.from, im.to} {
-		if s == nil { // an import from an exported file has no source store
-			continue
-		}
-		_, err := s.Core.ListBuckets(ctx)
-		noResponse := err != nil && s3client.Status(err) == 0
-		if noResponse || failsAllRequests(err) { // a key may lack the right to list buckets, and work all the same
-			return im.storeError(s, err)
-		}
-	}
-	return nil
-}
-
-// storeError turns the error of a request to one of the stores into the error with which the import ends. It adds
-// advice for the operator where the cause is likely to be a mistake in the command.
-func (im *importer) storeError(failed *store, err error) error {
-	if errors.Is(err, context.Canceled) {
-		return im.interruptedError(err)
-	}
-
-	if isFolder := failed == nil; isFolder {
-		return ozerr.Wrap(ozerr.Unavailable, err, "the source")
-	}
-
-	code := ozerr.Unavailable
-	storeRefuses := failsAllRequests(err) // it rejects the credentials, or is full
-	if storeRefuses {
-		code = ozerr.PermissionDenied
-	}
-	if s3client.Status(err) == http.StatusInsufficientStorage {
-		code = ozerr.DiskFull
-	}
-
-	reason := s3client.Describe(err)
-	if isDestination := failed == im.to; isDestination {
-		const noResponse = 0
-		status := s3client.Status(err)
-		switch {
-		case storeRefuses && status == http.StatusForbidden:
-			reason += " The keys for Mini Ozone come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
-		case !storeRefuses && status == noResponse:
-			reason += "; --endpoint is the address of Mini Ozone, such as http://localhost:9000 for \"ozone server\""
-		}
-	}
-	return ozerr.Wrap(code, errors.New(reason), "%s", failed.URL)
-}
-
-// interruptedError returns the error that tells the operator how to go on after a canceled import or restore.
-func (im *importer) interruptedError(cause error) error {
-	if im.Restore {
-		return ozerr.Wrap(ozerr.Canceled, cause, "the restore was interrupted. If it has created the bucket, delete "+
-			"the bucket before you repeat the command")
-	}
-	return ozerr.Wrap(ozerr.Canceled, cause, "the import was interrupted. Run the same command again to continue")
-}
-
 // count counts the objects of the source, for the estimate of the remaining time. Errors are left
 // to the copy, which reads the same listings.
 func (im *importer) count(ctx context.Context) {
@@ -343,7 +285,7 @@ func (im *importer) count(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		mayHaveVersions := versioningStatus(versioning) != ""
+		mayHaveVersions := s3client.VersioningStatus(versioning) != ""
 		for o, err := range im.from.objects(ctx, name, "", mayHaveVersions) {
 			if err != nil {
 				return

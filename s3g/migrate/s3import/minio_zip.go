@@ -82,7 +82,7 @@ func RunFromExport(ctx context.Context, zipped []byte, o Options, p *Progress) e
 // Users are imported by forwarding the archive, zipped, to the destination. Settings are read from export, which is the
 // same archive unpacked.
 func RunFromUnzipped(ctx context.Context, zipped []byte, export api.Export, options Options, progress *Progress) error {
-	im, err := newImporter(options, progress)
+	im, err := newImporter(options, nil, progress)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func RunFromUnzipped(ctx context.Context, zipped []byte, export api.Export, opti
 	im.settings = indexExport(export.Files)
 	// The export stands in for a MinIO server. This flag makes the import copy quotas and apply MinIO's access rules.
 	im.sourceHasAdminAPI = true
-	if err := im.checkReachable(ctx); err != nil {
+	if err := im.CheckReachable(ctx); err != nil {
 		return err
 	}
 

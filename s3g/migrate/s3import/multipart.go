@@ -78,7 +78,7 @@ func partCount(etag string) int {
 func (b *bucketImport) copyMultipart(ctx context.Context, job versionCopy) error {
 	var upload *s3client.Upload
 	var layout partLayout
-	err := b.patience.retry(ctx, func() (err error) {
+	err := b.Retry(ctx, func() (err error) {
 		upload, layout, err = b.beginUpload(ctx, job)
 		return err
 	})
@@ -199,18 +199,18 @@ func (b *bucketImport) copyParts(ctx context.Context, job versionCopy, upload *s
 	return nil
 }
 
-// copyPart reads one part of a version from the source, passes it to put, and returns its size. b.transfer repeats both
+// copyPart reads one part of a version from the source, passes it to put, and returns its size. b.Transfer repeats both
 // steps after a temporary error.
 func (b *bucketImport) copyPart(ctx context.Context, job versionCopy, layout partLayout, index int,
 	put func(s3client.Body) error) (size int64, err error) {
-	err = b.transfer(ctx, func() error {
+	err = b.Transfer(ctx, func() error {
 		content, partSize, err := b.source.readPart(ctx, job.version, layout, index)
 		if err != nil {
 			return err
 		}
 		defer content.Close()
 		size = partSize
-		return b.putWithProgress(s3client.Body{Reader: content, Size: size}, put)
+		return b.PutWithProgress(s3client.Body{Reader: content, Size: size}, put)
 	})
 	return size, err
 }

@@ -41,7 +41,7 @@ func (b *bucketImport) preparePolicy(ctx context.Context, d Difference, policy, 
 	}
 	var here []byte // the public access block
 	var isPublicAtSource, isRestrictedAtSource bool
-	err := b.patience.retry(ctx, func() (err error) {
+	err := b.Retry(ctx, func() (err error) {
 		if b.existsAtDestination {
 			if here, err = b.to.setting(ctx, b.name, blockSetting); err != nil {
 				return err
@@ -74,7 +74,7 @@ func (b *bucketImport) preparePolicy(ctx context.Context, d Difference, policy, 
 	opensMore := b.existsAtDestination && (d.Kind != "" || block.RestrictPublicBuckets)
 	var key string
 	if opensMore && !b.sourceIsMinIO && !accepted(b.Accept, b.restriction()) { // MinIO's policies mean what they say
-		err = b.patience.retry(ctx, func() (err error) {
+		err = b.Retry(ctx, func() (err error) {
 			key, err = b.findPrivateCopy(ctx, bucket, before)
 			return err
 		})
@@ -111,7 +111,7 @@ func (b *bucketImport) restrict(ctx context.Context, block []byte, isOnAtSource 
 	}
 	// Unlike a fix, this must not fail quietly, because the policy follows.
 	block = withRestriction(block, true)
-	return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, blockSetting, block) })
+	return b.Retry(ctx, func() error { return b.to.set(ctx, b.name, blockSetting, block) })
 }
 
 // howToOpen returns the advice to turn off RestrictPublicBuckets, and keep the rest of a block.

@@ -6,12 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"slices"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/signer"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
@@ -31,41 +29,17 @@ func (im *importer) detectMinIO(ctx context.Context) error {
 		return nil
 	}
 	if !errors.Is(err, api.ErrNoAPI) {
-		return im.storeError(im.from, err)
+		return im.SourceError(err)
 	}
 
 	// The API seems absent, but the source may be a MinIO behind a proxy that blocks it. Such a source still
 	// counts, because it has users and quotas. Every MinIO shows the same owner in its list of buckets.
-	list, err := im.rawBucketList(ctx)
+	list, err := im.from.RawBucketList(ctx, "")
 	im.sourceHasAdminAPI = bytes.Contains(list, []byte(minioOwner))
 	if err != nil {
-		return im.storeError(im.from, err)
+		return im.SourceError(err)
 	}
 	return nil
-}
-
-// rawBucketList returns the XML of the source's response to ListBuckets, in which the caller looks for MinIO's
-// owner id. It sends the request itself, because minio-go drops the owner.
-func (im *importer) rawBucketList(ctx context.Context) ([]byte, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, im.from.URL+"/", nil)
-	if err != nil {
-		return nil, err
-	}
-	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-	endpoint := im.From // the options from which the client im.from was made
-	region := cmp.Or(endpoint.Region, "us-east-1")
-	signed := signer.SignV4(*r, endpoint.AccessKey, endpoint.SecretKey, endpoint.SessionToken, region)
-	resp, err := im.from.HTTP.Do(signed)
-	if err != nil {
-		return nil, err
-	}
-
-	// A refusal (4xx) is not an error: the key may lack the right to list buckets. The caller then finds no owner.
-	if resp.StatusCode >= http.StatusInternalServerError {
-		return nil, s3client.ResponseError(resp) // closes the body
-	}
-	defer func() { _ = resp.Body.Close() }()
-	return io.ReadAll(resp.Body)
 }
 
 // id returns what tells a store from others: the id in its admin API, or else its address.
@@ -112,7 +86,7 @@ func (im *importer) confirmSource(ctx context.Context) error {
 func (im *importer) sourceLooksUnrelated(ctx context.Context) (bool, error) {
 	atDestination, err := im.to.Core.ListBuckets(ctx)
 	if err != nil {
-		return false, im.storeError(im.to, err)
+		return false, im.DestinationError(err)
 	}
 	atDestination = slices.DeleteFunc(atDestination, func(bucket minio.BucketInfo) bool {
 		return len(im.Buckets) > 0 && !slices.Contains(im.Buckets, bucket.Name)
@@ -122,7 +96,7 @@ func (im *importer) sourceLooksUnrelated(ctx context.Context) (bool, error) {
 	// are related, so the source counts as unrelated, and the operator is asked to confirm it.
 	atSource, err := im.from.Core.ListBuckets(ctx)
 	if err != nil && s3client.Status(err) != http.StatusForbidden {
-		return false, im.storeError(im.from, err)
+		return false, im.SourceError(err)
 	}
 
 	for _, bucket := range atDestination {

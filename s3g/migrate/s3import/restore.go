@@ -99,7 +99,7 @@ func (b *bucketImport) restorePolicy(ctx context.Context) error {
 // can have both the flag and an older public policy, and it is safe to turn the flag off while that policy is restored.
 func (b *bucketImport) setPolicyDespiteBlock(ctx context.Context, policy, blockXML []byte) error {
 	set := func(name string, doc []byte) error {
-		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, name, doc) })
+		return b.Retry(ctx, func() error { return b.to.set(ctx, b.name, name, doc) })
 	}
 	flagOn := []byte("<BlockPublicPolicy>true")
 	flagOff := []byte("<BlockPublicPolicy>false")

@@ -50,7 +50,7 @@ func (r *objectRestore) compareWithExisting(ctx context.Context, original versio
 // lookUp returns the headers of a version at the destination, also together with an error. The error is a conflict if
 // the version has SSE-C.
 func (r *objectRestore) lookUp(ctx context.Context, v version) (header http.Header, err error) {
-	err = r.patience.retry(ctx, func() error {
+	err = r.Retry(ctx, func() error {
 		header, err = r.to.Send(ctx, v.Request(http.MethodHead, ""))
 		// The response to HEAD does not say why a request is refused.
 		if status := s3client.Status(err); status == http.StatusBadRequest || status == http.StatusForbidden {
@@ -68,7 +68,7 @@ func (r *objectRestore) lookUp(ctx context.Context, v version) (header http.Head
 // because the owner can suspend it during a restore.
 func (r *objectRestore) mayBeSuspended(ctx context.Context) bool {
 	versioning, err := r.to.setting(ctx, r.Into, "versioning") // not every key may read this
-	return err != nil || versioningStatus(versioning) == minio.Suspended
+	return err != nil || s3client.VersioningStatus(versioning) == minio.Suspended
 }
 
 // checkNoNullVersion returns a conflict if a deleted object still has a version with the id "null". While versioning is
@@ -101,7 +101,7 @@ func (r *objectRestore) differences(ctx context.Context, original, existing vers
 		return strings.EqualFold(name, s3client.EncryptionKey)
 	})
 	if existing.Tagged {
-		err := r.patience.retry(ctx, func() (err error) {
+		err := r.Retry(ctx, func() (err error) {
 			existing.Tags, err = r.to.ReadTags(ctx, existing)
 			return err
 		})
@@ -124,7 +124,7 @@ func (r *objectRestore) sameContent(ctx context.Context, original, existing vers
 	found, err := r.digest(ctx, r.to, existing)
 	if err != nil {
 		unreadable := conflict("it cannot be read at present: " + s3client.Describe(err))
-		return false, cmp.Or[error](r.fatalError(ctx, err), unreadable)
+		return false, cmp.Or[error](r.FatalError(ctx, err), unreadable)
 	}
 	if original.ETag != "" && original.ETag == existing.ETag {
 		return true, nil
@@ -141,7 +141,7 @@ func (r *objectRestore) sameContent(ctx context.Context, original, existing vers
 // digest reads an object from a store, and returns the SHA-256 of its content.
 func (r *objectRestore) digest(ctx context.Context, s *store, v version) ([]byte, error) {
 	sum := sha256.New()
-	err := r.transfer(ctx, func() error {
+	err := r.Transfer(ctx, func() error {
 		resp, err := s.Do(ctx, v.Request(http.MethodGet, ""))
 		if err != nil {
 			return err

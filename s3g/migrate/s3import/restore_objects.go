@@ -69,17 +69,18 @@ type objectRestore struct {
 // The error is ErrNoObjects if the selection is empty. It has the code Incomplete if objects differ or could not be
 // restored, each of which has been reported.
 func RestoreObjects(ctx context.Context, options Options, selection Selection, progress *Progress) error {
-	options.Restore = true
-	im, err := newImporter(options, progress)
+	options.From.ErrUnreadable = errBackup
+	from, err := newStore(options.From, minio.BucketLookupPath, options.Threads)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	im, err := newImporter(options, from, progress)
 	if err != nil {
 		return err
 	}
 	defer im.to.Close()
 	im.to.WritesAsNew = true
-	if im.from, err = newStore(options.From, minio.BucketLookupPath, im.Threads); err != nil {
-		return err
-	}
-	defer im.from.Close()
 
 	r := &objectRestore{bucketImport: &bucketImport{importer: im, name: selection.Into}, Selection: selection}
 	err = r.run(ctx)
@@ -102,7 +103,7 @@ func (r *objectRestore) run(ctx context.Context) error {
 	}
 	r.progress.Counted.Store(true)
 
-	if err := r.checkReachable(ctx); err != nil {
+	if err := r.CheckReachable(ctx); err != nil {
 		return err
 	}
 	if err := r.prepareBucket(ctx); err != nil {
@@ -172,7 +173,7 @@ func (r *objectRestore) bucketError(ctx context.Context, err error, advice strin
 		return ozerr.New(ozerr.PermissionDenied, "nothing was restored, because the key in AWS_ACCESS_KEY_ID has no "+
 			"access to bucket %s: %s", r.Into, advice)
 	}
-	return cmp.Or[error](r.fatalError(ctx, err),
+	return cmp.Or[error](r.FatalError(ctx, err),
 		ozerr.New(ozerr.InvalidRequest, "bucket %s: %s", printable(r.Into), s3client.Describe(err)))
 }
 
@@ -225,7 +226,7 @@ func (r *objectRestore) describeOriginal(ctx context.Context, stored *client.Obj
 	if isSmallAndPlain(stored) {
 		original = name.DescribedBy(headersOf(stored))
 	} else {
-		err = r.patience.retry(ctx, func() error {
+		err = r.Retry(ctx, func() error {
 			original, err = r.from.Head(ctx, name)
 			return err
 		})
@@ -277,7 +278,7 @@ func sourceError(err error) error {
 // reportOutcome reports an object for which restoreObject has returned an error. It returns an error only if the other
 // objects would fail too.
 func (r *objectRestore) reportOutcome(ctx context.Context, key string, err error) error {
-	if err == nil || isAlreadyFatal(err) {
+	if err == nil || s3client.IsFatal(err) {
 		return err
 	}
 	if how, isConflict := errors.AsType[conflict](err); isConflict {
@@ -285,7 +286,7 @@ func (r *objectRestore) reportOutcome(ctx context.Context, key string, err error
 		r.report(Difference{Kind: differs, Subject: printable(key), Reason: string(how)})
 		return nil
 	}
-	if fatal := r.fatalError(ctx, err); fatal != nil {
+	if fatal := r.FatalError(ctx, err); fatal != nil {
 		return fatal
 	}
 	if minio.ToErrorResponse(err).Code == minio.AccessDenied {

@@ -31,9 +31,9 @@ func (r *objectRestore) upload(ctx context.Context, original version, stored *cl
 	if isSmallAndPlain(stored) {
 		// After a failure the gateway reads the object, because its status tells damage from an outage.
 		if content, err := r.readAll(ctx, stored); err == nil {
-			return r.transfer(ctx, func() error {
+			return r.Transfer(ctx, func() error {
 				body := s3client.Body{Reader: bytes.NewReader(content), Size: stored.Size, Checksum: original.Checksum}
-				return r.putWithProgress(body, putWhole)
+				return r.PutWithProgress(body, putWhole)
 			})
 		}
 	}
@@ -50,7 +50,7 @@ func (r *objectRestore) upload(ctx context.Context, original version, stored *cl
 	}
 
 	var upload *s3client.Upload
-	err = r.patience.retry(ctx, func() (err error) {
+	err = r.Retry(ctx, func() (err error) {
 		upload, err = r.to.Begin(ctx, restored)
 		return err
 	})
@@ -82,7 +82,7 @@ func (r *objectRestore) readAll(ctx context.Context, stored *client.Object) ([]b
 // stream passes the part of an original that has this number to put, or all bytes for the number 0.
 func (r *objectRestore) stream(ctx context.Context, original version, partNumber int,
 	put func(s3client.Body) error) error {
-	return r.transfer(ctx, func() error {
+	return r.Transfer(ctx, func() error {
 		get := original.Request(http.MethodGet, "")
 		get.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
 		if partNumber != 0 {
@@ -99,6 +99,6 @@ func (r *objectRestore) stream(ctx context.Context, original version, partNumber
 		if sum := original.DescribedBy(resp.Header).Checksum; sum.Algorithm == original.Checksum.Algorithm {
 			body.Checksum = sum
 		}
-		return r.putWithProgress(body, put)
+		return r.PutWithProgress(body, put)
 	})
 }

@@ -23,7 +23,7 @@ func (im *importer) reportRoles(ctx context.Context) error {
 		return nil
 	}
 	var atSource, here []string
-	err := im.patience.retry(ctx, func() (err error) {
+	err := im.Retry(ctx, func() (err error) {
 		if atSource, err = im.from.roles(ctx); atSource != nil && err == nil {
 			here, err = im.to.roles(ctx)
 		}
@@ -46,7 +46,7 @@ func (s *store) roles(ctx context.Context) (names []string, _ error) {
 	form := url.Values{"Action": {"ListRoles"}, "Version": {"2010-05-08"}}
 	for {
 		answer, err := s.sendToIAM(ctx, form)
-		if status := s3client.Status(err); status != 0 && status != http.StatusForbidden && !isTemporary(err) {
+		if status := s3client.Status(err); status != 0 && status != http.StatusForbidden && !s3client.IsTemporary(err) {
 			return nil, nil
 		} else if err != nil {
 			return nil, err

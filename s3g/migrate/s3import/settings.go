@@ -3,12 +3,8 @@ package s3import
 import (
 	"bytes"
 	"context"
-	"crypto/md5"
-	"encoding/base64"
 	"encoding/json"
 	"encoding/xml"
-	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -19,9 +15,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
-
-// maxDocument is how many bytes of a setting or an ACL are read.
-const maxDocument = 1 << 20
 
 // settings is where the settings of buckets come from.
 type settings interface {
@@ -64,7 +57,7 @@ func (b *bucketImport) compareSetting(ctx context.Context, name string) error {
 	var want, have []byte         // the documents of the source and of the destination; nil if not set
 	var unsupportedParts []string // what was left out of want, because the destination cannot have it
 	var staysRestricted bool      // RestrictPublicBuckets is on at the destination, and must not be turned off
-	err := b.patience.retry(ctx, func() (err error) {
+	err := b.Retry(ctx, func() (err error) {
 		if want, unsupportedParts, err = b.usableSetting(ctx, name); err != nil {
 			return err
 		}
@@ -124,7 +117,7 @@ func classifySetting(name string, have, want []byte) (kind string, differs bool)
 	hasDefaultBlock := name == blockSetting && countsAsNoBlock(have, want)
 	if want == nil {
 		// Versioning cannot be removed, so suspended versioning counts as absent.
-		isSuspendedVersioning := versioningStatus(have) == minio.Suspended // false for any other setting
+		isSuspendedVersioning := s3client.VersioningStatus(have) == minio.Suspended // false for any other setting
 		if have == nil || isSuspendedVersioning || hasDefaultBlock {
 			return "", false
 		}
@@ -148,7 +141,7 @@ func classifySetting(name string, have, want []byte) (kind string, differs bool)
 // but first removes oldDoc if that is safer than keeping it.
 func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, oldDoc, newDoc []byte) error {
 	set := func(doc []byte) error {
-		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, d.Setting, doc) })
+		return b.Retry(ctx, func() error { return b.to.set(ctx, b.name, d.Setting, doc) })
 	}
 	setErr := set(newDoc)
 	status := s3client.Status(setErr)
@@ -206,7 +199,7 @@ func (b *bucketImport) usableSetting(ctx context.Context, name string) (doc []by
 		if bytes.Contains(doc, []byte("<ExcludedPrefixes>")) || bytes.Contains(doc, []byte("<ExcludeFolders>true")) {
 			omitted = []string{"exclusions from the versioning"}
 		}
-		return versioningDocument(versioningStatus(doc)), omitted, nil
+		return versioningDocument(s3client.VersioningStatus(doc)), omitted, nil
 	}
 	return doc, nil, nil
 }
@@ -244,16 +237,7 @@ func (b *bucketImport) policyFollowsMinIORules() bool {
 	return b.sourceIsMinIO
 }
 
-// versioningStatus returns the status in a configuration of versioning, "" for any other document.
-func versioningStatus(doc []byte) string {
-	var c minio.BucketVersioningConfiguration
-	if xml.Unmarshal(doc, &c) != nil {
-		return ""
-	}
-	return c.Status
-}
-
-// versioningDocument is the inverse of versioningStatus.
+// versioningDocument is the inverse of s3client.VersioningStatus.
 func versioningDocument(status string) []byte {
 	if status == "" {
 		return nil
@@ -270,15 +254,8 @@ func (s *store) setting(ctx context.Context, bucket, name string) ([]byte, error
 		}
 		return normalizeSetting(name, doc)
 	}
-	resp, err := s.Do(ctx, request{Method: http.MethodGet, Bucket: bucket, Query: url.Values{name: {""}}})
-	if s3client.LacksSetting(err) && minio.ToErrorResponse(err).Code != minio.NoSuchBucket {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	doc, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
-	if err := errors.Join(err, resp.Body.Close()); err != nil {
+	doc, err := s.Setting(ctx, bucket, name)
+	if doc == nil {
 		return nil, err
 	}
 	return normalizeSetting(name, doc)
@@ -365,13 +342,7 @@ func (s *store) putSetting(ctx context.Context, bucket, name string, doc []byte)
 		_, err := s.admin.Send(ctx, http.MethodPut, "set-bucket-quota", url.Values{"bucket": {bucket}}, doc)
 		return err
 	}
-	r := request{Method: http.MethodPut, Bucket: bucket, Query: url.Values{name: {""}}}
-	r.Body = bytes.NewReader(doc)
-	r.Size = int64(len(doc))
-	sum := md5.Sum(doc)
-	r.Header = http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
-	_, err := s.Send(ctx, r)
-	return err
+	return s.PutSetting(ctx, bucket, name, doc)
 }
 
-var errLockStays = errors.New("an object lock cannot be turned off")
+const errLockStays = s3client.Refusal("an object lock cannot be turned off")

@@ -56,7 +56,7 @@ const errPrivate = s3client.Refusal("no stranger can read it at the source")
 
 // readAsStranger sends a HEAD without a signature to the source. It returns errPrivate if the source refuses it.
 func (b *bucketImport) readAsStranger(ctx context.Context, v version) error {
-	return b.patience.retry(ctx, func() error {
+	return b.Retry(ctx, func() error {
 		address, err := b.from.Core.Presign(ctx, http.MethodHead, v.Bucket, v.Key, time.Minute, nil)
 		if err != nil {
 			return err
@@ -73,7 +73,7 @@ func (b *bucketImport) readAsStranger(ctx context.Context, v version) error {
 		if resp.StatusCode == http.StatusOK {
 			return resp.Body.Close()
 		}
-		if err := s3client.ResponseError(resp); isTemporary(err) {
+		if err := s3client.ResponseError(resp); s3client.IsTemporary(err) {
 			return err
 		}
 		return errPrivate

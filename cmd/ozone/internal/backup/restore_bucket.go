@@ -267,10 +267,15 @@ func (r *restoring) importBucket(ctx context.Context, source, destination s3impo
 	stopUpdates := ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })
 	defer stopUpdates()
 
+	source.ErrUnreadable = errors.New("it cannot be read from the backup")
 	err := s3import.Run(ctx, s3import.Options{
 		From: source, To: destination, Buckets: []string{r.bucket}, Threads: bucketThreads,
 		Restore: true, Policy: policy, Accept: waivedImportChecks(r.bucket), Report: report,
 	}, &progress)
+	if errors.Is(err, ozerr.Canceled) {
+		return 0, ozerr.Wrap(ozerr.Canceled, context.Canceled, "the restore was interrupted. If it has created the "+
+			"bucket, delete the bucket before you repeat the command")
+	}
 	// Run returns the code Incomplete if differences remain, even those that report has ignored. So disregard that
 	// verdict, and go by our own count.
 	if err != nil && !errors.Is(err, s3import.Incomplete) {
