@@ -1,5 +1,5 @@
 // Package restore makes the metadata of a new store from a point of a backup. The store then reads its blocks from the
-// backup, until om has moved them to its disks.
+// backup, until om has moved them to its disks. Bucket and Objects copy from such a store into one that is in use.
 package restore
 
 import (

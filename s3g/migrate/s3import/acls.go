@@ -80,7 +80,7 @@ func (p *accessControlPolicy) grantsExceptTo(ids ...string) (grants []string) {
 			grantee = path.Base(g.Grantee.URI)
 		}
 		if !slices.Contains(ids, grantee) {
-			grants = append(grants, printable(g.Permission+" to "+grantee))
+			grants = append(grants, Printable(g.Permission+" to "+grantee))
 		}
 	}
 	return grants

@@ -51,7 +51,7 @@ type bucketImport struct {
 }
 
 func (b *bucketImport) difference(kind string) Difference {
-	return Difference{Kind: kind, Subject: "bucket " + printable(b.name), Bucket: b.name}
+	return Difference{Kind: kind, Subject: "bucket " + Printable(b.name), Bucket: b.name}
 }
 
 // reportIfFork checks whether the destination's bucket is a fork, that is, a clone that a user has made of another

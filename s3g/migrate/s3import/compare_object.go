@@ -108,7 +108,7 @@ func (o *objectImport) relistAndReconcile(ctx context.Context) (err error) {
 // difference builds the report that a version of the object differs between the stores. Pass the zero version for a
 // report about the object as a whole.
 func (o *objectImport) difference(kind string, about version, reasons ...string) Difference {
-	subject := "object " + printable(o.name+"/"+o.key) + o.versionSuffix(about)
+	subject := "object " + Printable(o.name+"/"+o.key) + o.versionSuffix(about)
 	return Difference{Kind: kind, Subject: subject, Reason: strings.Join(reasons, ", "), Bucket: o.name}
 }
 

@@ -38,7 +38,7 @@ func TestAccepted(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{"a b/ü": "a b/ü", "bell\a": `"bell\a"`, "a: b": `"a: b"`, "all*": `"all*"`} {
-		if got := printable(name); got != want {
+		if got := Printable(name); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}

@@ -53,8 +53,8 @@ func (d Difference) String() string {
 // name identifies a difference in all runs.
 func (d Difference) name() string { return d.Kind + " " + d.Subject }
 
-// printable returns the name of a bucket or an object as it appears in the import's report, in quotes if necessary.
-func printable(name string) string {
+// Printable returns the name of a bucket or an object as it appears in the import's report, in quotes if necessary.
+func Printable(name string) string {
 	inQuotes := strconv.Quote(name)
 	needsEscapes := inQuotes != `"`+name+`"` // such as control characters, which a terminal would interpret
 

@@ -113,7 +113,7 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 			}
 			for _, arn := range targetsIn(doc) {
 				d.Kind = Missing
-				d.Reason = "it needs the target " + printable(arn) + ": set its variables MINIO_NOTIFY_*"
+				d.Reason = "it needs the target " + Printable(arn) + ": set its variables MINIO_NOTIFY_*"
 				if o.HasTarget != nil && !o.HasTarget(notification.Target(arn)) {
 					im.reportUnfixable(d)
 				} else if o.DryRun {
@@ -139,7 +139,7 @@ func Survey(ctx context.Context, dir miniodisk.Folder, o Options, progress *Prog
 	}
 	if n := inventory.StrayFiles; n > 0 {
 		im.report(Difference{Kind: Note, Subject: "on " + english.Plural(n, "plain file", ""),
-			Reason: "not copied, because MinIO does not show files such as " + printable(inventory.FirstStrayFile)})
+			Reason: "not copied, because MinIO does not show files such as " + Printable(inventory.FirstStrayFile)})
 	}
 	return inventory, im.result()
 }
@@ -158,7 +158,7 @@ func WithoutEffect(dir miniodisk.Folder, administrator string) []string {
 		_, hasExternalPolicy := users.STSPolicies[key.Parent]
 		isExternal := hasExternalPolicy || key.Claims["sub"] != nil || key.Claims["ldapUser"] != nil
 		if !isOfUser && !isExternal && key.Parent != administrator {
-			lines = append(lines, Unsupported+" "+api.KeyEntity+" "+printable(id))
+			lines = append(lines, Unsupported+" "+api.KeyEntity+" "+Printable(id))
 		}
 	}
 	return lines
@@ -172,7 +172,7 @@ func notesOnNames(users *api.IAM) (notes []Difference) {
 			isTwin := seen[strings.ToLower(name)] && entity != api.KeyEntity
 			seen[strings.ToLower(name)] = true
 			if isTwin || strings.ContainsAny(name, " ,/") || name == identity.Anonymous {
-				notes = append(notes, Difference{Kind: Note, Subject: "on the " + entity + " " + printable(name),
+				notes = append(notes, Difference{Kind: Note, Subject: "on the " + entity + " " + Printable(name),
 					Reason: "secure mode may refuse this name (docs/reference/import.md#rights)"})
 			}
 		}
@@ -245,7 +245,7 @@ func (im *importer) reportServerSettings(dir miniodisk.Folder) {
 		name, value, hasValue := strings.Cut(variable, "=")
 		reason := `"mc admin config" has set it`
 		if hasValue {
-			reason += " to " + printable(value)
+			reason += " to " + Printable(value)
 		}
 		im.reportUnfixable(Difference{Kind: Unsupported, Subject: "server setting " + name,
 			Reason: reason + ", but here only variables count (docs/guides/minio.md)"})
@@ -382,7 +382,7 @@ func mayHaveWrongChecksum(v version) bool {
 // noteOpaqueETag stops taking the folder's ETags for MD5s, or each such object would be written twice.
 func (im *importer) noteOpaqueETag(v version) {
 	if !im.hasOpaqueETags.Swap(true) {
-		im.report(Difference{Kind: Note, Subject: "on object " + printable(v.Bucket+"/"+v.Key),
+		im.report(Difference{Kind: Note, Subject: "on object " + Printable(v.Bucket+"/"+v.Key),
 			Reason: "its ETag is not its MD5, and others may not be either; they are copied as MinIO serves them"})
 	}
 }

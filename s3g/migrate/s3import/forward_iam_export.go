@@ -133,7 +133,7 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 func (im *importer) handleIAMDifferences(ctx context.Context, found []api.Difference) (sendAgain bool, _ error) {
 	var removedAny, refusedAny bool
 	for _, entry := range found {
-		d := Difference{Kind: entry.Kind, Subject: entry.Entity + " " + printable(entry.Name), Reason: entry.Reason}
+		d := Difference{Kind: entry.Kind, Subject: entry.Entity + " " + Printable(entry.Name), Reason: entry.Reason}
 		var fix func() error // fixOrReport calls it only if the options allow deletions
 		if entry.Kind == Extra {
 			fix = func() error {

@@ -69,10 +69,9 @@ type Options struct {
 // Its fields may be read while the import runs.
 type Progress struct {
 	transfer.Progress
-	RestoredBytes atomic.Int64 // of RestoreObjects: CopiedBytes without the uploads that have failed
-	Updated       atomic.Int64 // have got other tags or locks
-	Unchecked     atomic.Int64 // copied versions for which the source has no digest
-	InSecondPass  atomic.Bool  // the copying is over, and its result is being checked
+	Updated      atomic.Int64 // have got other tags or locks
+	Unchecked    atomic.Int64 // copied versions for which the source has no digest
+	InSecondPass atomic.Bool  // the copying is over, and its result is being checked
 }
 
 // importer is a running import.

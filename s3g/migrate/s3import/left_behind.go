@@ -44,7 +44,7 @@ func (o *objectImport) reportLeftBehind(ctx context.Context) error {
 		counterpart := o.atDestination[i]
 		class := s3request.ClassOrDefault(original.StorageClass)
 		if classHere := s3request.ClassOrDefault(counterpart.StorageClass); class != classHere {
-			report("storage class", printable(class)+" at the source, "+classHere+" here")
+			report("storage class", Printable(class)+" at the source, "+classHere+" here")
 		}
 
 		if o.sourceACL == nil {

@@ -89,7 +89,7 @@ func (b *bucketImport) preparePolicy(ctx context.Context, d Difference, policy, 
 	}
 	d.Reason = fmt.Sprintf("the source's policy would make %s public here, which no stranger can read at the source. "+
 		"Move that object to a private bucket in both stores, or publish it with the line %q in the file of --accept",
-		printable(key), b.restriction().name())
+		Printable(key), b.restriction().name())
 	b.reportUnfixable(d)
 	return block.RestrictPublicBuckets, nil
 }

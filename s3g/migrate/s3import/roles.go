@@ -34,7 +34,7 @@ func (im *importer) reportRoles(ctx context.Context) error {
 	}
 	for _, name := range atSource {
 		if !slices.Contains(here, name) {
-			im.reportUnfixable(Difference{Kind: Unsupported, Subject: "role " + printable(name),
+			im.reportUnfixable(Difference{Kind: Unsupported, Subject: "role " + Printable(name),
 				Reason: "create it here, with its policies and its identity provider"})
 		}
 	}

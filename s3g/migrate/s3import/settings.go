@@ -217,7 +217,7 @@ func usableTags(doc []byte) (usable []byte, omitted []string, err error) {
 	tagging.Tags = slices.DeleteFunc(tagging.Tags, func(t tag) bool {
 		isReserved := strings.HasPrefix(strings.ToLower(t.Key), "aws:")
 		if isReserved {
-			omitted = append(omitted, "tag "+printable(t.Key))
+			omitted = append(omitted, "tag "+Printable(t.Key))
 		}
 		return isReserved
 	})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/backup/backend"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
@@ -25,12 +26,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 	"github.com/mini-ozone/mini-ozone/standalone"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
-
-// bucketThreads is how many objects of a bucket are copied at a time.
-const bucketThreads = 16
 
 // restoreBucket copies the bucket r.bucket, or objects of it, from a restore point into the user's running store.
 //
@@ -50,7 +49,7 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, repo *bac
 		return err
 	}
 
-	source := s3import.Endpoint{AccessKey: rand.Text(), SecretKey: rand.Text()} // root of the temporary store
+	source := s3client.Endpoint{AccessKey: rand.Text(), SecretKey: rand.Text()} // root of the temporary store
 	settings, err := r.temporaryStoreSettings(address, point, source)
 	if err != nil {
 		return err
@@ -109,7 +108,7 @@ func (r *restoring) prepareTemporaryStore(ctx context.Context, dir string, repo 
 
 // copyBucket copies r.bucket into the user's running store, and prints the outcome. source and sourceS3 both lead to
 // the temporary store that serves the restore point.
-func (r *restoring) copyBucket(ctx context.Context, source *client.Client, sourceS3 s3import.Endpoint,
+func (r *restoring) copyBucket(ctx context.Context, source *client.Client, sourceS3 s3client.Endpoint,
 	point *backup.Loaded) error {
 	bucket, err := source.GetBucket(ctx, client.S3Bucket(r.bucket), "")
 	if err != nil {
@@ -122,7 +121,7 @@ func (r *restoring) copyBucket(ctx context.Context, source *client.Client, sourc
 	if err != nil {
 		return err
 	}
-	copyObjectsTo := func(destination s3import.Endpoint) error {
+	copyObjectsTo := func(destination s3client.Endpoint) error {
 		return r.copyObjects(ctx, source, sourceS3, destination, bucket, point.Point)
 	}
 	if r.endpoint == "" {
@@ -208,7 +207,7 @@ func (r *restoring) addConfiguredKeys(storedKeys []byte) error {
 // temporaryStoreSettings returns the settings for a temporary store that serves a restore point from the backup at
 // address.
 func (r *restoring) temporaryStoreSettings(address string, point *backup.Loaded,
-	root s3import.Endpoint) (*conf.Config, error) {
+	root s3client.Endpoint) (*conf.Config, error) {
 	values := map[string]string{"mini.backup.from": address}
 	if baseOf(point).Secure { // the original store required authentication, but its root credentials are not backed up
 		values["ozone.security.enabled"] = "true"
@@ -246,7 +245,7 @@ func (r *restoring) settingsWith(values map[string]string) (*conf.Config, error)
 
 // importBucket copies r.bucket from the restored store at source into the user's running store, and gives the copy the
 // bucket policy. It returns the number of copied versions. It fails if the copy differs from the source afterwards.
-func (r *restoring) importBucket(ctx context.Context, source, destination s3import.Endpoint,
+func (r *restoring) importBucket(ctx context.Context, source, destination s3client.Endpoint,
 	policy []byte) (copied int64, _ error) {
 	failures := 0
 	report := func(d s3import.Difference) {
@@ -269,7 +268,7 @@ func (r *restoring) importBucket(ctx context.Context, source, destination s3impo
 
 	source.ErrUnreadable = errors.New("it cannot be read from the backup")
 	err := s3import.Run(ctx, s3import.Options{
-		From: source, To: destination, Buckets: []string{r.bucket}, Threads: bucketThreads,
+		From: source, To: destination, Buckets: []string{r.bucket}, Threads: restore.Threads,
 		Restore: true, Policy: policy, Accept: waivedImportChecks(r.bucket), Report: report,
 	}, &progress)
 	if errors.Is(err, ozerr.Canceled) {
@@ -290,12 +289,12 @@ func (r *restoring) importBucket(ctx context.Context, source, destination s3impo
 
 // destination returns the S3 endpoint that --endpoint names, with the credentials from the environment. Without
 // credentials it uses placeholders, which suffice for a store that has no authentication.
-func (r *restoring) destination() (s3import.Endpoint, error) {
+func (r *restoring) destination() (s3client.Endpoint, error) {
 	trusted, err := r.Authorities()
 	if err != nil {
-		return s3import.Endpoint{}, err
+		return s3client.Endpoint{}, err
 	}
-	return s3import.Endpoint{
+	return s3client.Endpoint{
 		URL:          r.endpoint,
 		AccessKey:    cmp.Or(r.Variable("AWS_ACCESS_KEY_ID"), r.User, "ozone"),
 		SecretKey:    cmp.Or(r.Variable("AWS_SECRET_ACCESS_KEY"), "any"),

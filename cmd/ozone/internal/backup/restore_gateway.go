@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -25,12 +26,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
-	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // withOwnGateway calls use with an S3 endpoint of the running store. The gateway checks no signatures, so it listens
 // only on a socket in the private folder of the temporary store.
-func (r *restoring) withOwnGateway(ctx context.Context, point *backup.Loaded, use func(s3import.Endpoint) error) error {
+func (r *restoring) withOwnGateway(ctx context.Context, point *backup.Loaded, use func(s3client.Endpoint) error) error {
 	settings, err := r.settingsWith(map[string]string{})
 	if err != nil {
 		return err
@@ -69,13 +70,13 @@ func (r *restoring) withOwnGateway(ctx context.Context, point *backup.Loaded, us
 	serving.Go(func() { _ = server.Serve(listener) }) // the uploads report a failure
 
 	transport := &http.Transport{
-		MaxIdleConnsPerHost: bucketThreads, DisableCompression: true,
+		MaxIdleConnsPerHost: restore.Threads, DisableCompression: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", socket)
 		},
 	}
 	// What the account writes belongs to the owner of the bucket.
-	err = use(s3import.Endpoint{
+	err = use(s3client.Endpoint{
 		URL: "http://localhost", AccessKey: identity.Account, SecretKey: "unchecked", Transport: transport,
 	})
 	return errors.Join(err, server.Close())

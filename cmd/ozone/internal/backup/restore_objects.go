@@ -10,31 +10,30 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // copyObjects uploads the objects of bucket that begin with r.prefix to the bucket r.into of the user's running store,
 // and prints the outcome. source and sourceS3 both lead to the temporary store that serves the restore point.
-func (r *restoring) copyObjects(ctx context.Context, source *client.Client, sourceS3, destination s3import.Endpoint,
+func (r *restoring) copyObjects(ctx context.Context, source *client.Client, sourceS3, destination s3client.Endpoint,
 	bucket client.Bucket, point backup.Point) error {
 	if bucket.ObjectLock != nil {
 		fmt.Fprintln(r.Err, "Note: the old retention and legal holds of the objects are not restored.")
 	}
 
-	var progress s3import.Progress
+	var progress restore.Progress
 	start := time.Now()
 	status := r.ShowStatus(func() string { return progress.Status(time.Since(start)) })
-	options := s3import.Options{
-		From: sourceS3, To: destination, Threads: bucketThreads, DryRun: r.dryRun,
-		Report: func(d s3import.Difference) { status.Println(d.String()) },
-	}
-	selection := s3import.Selection{Metadata: source, Bucket: r.bucket, Prefix: r.prefix, Into: r.into}
-	err := s3import.RestoreObjects(ctx, options, selection, &progress)
+	err := restore.Objects(ctx, restore.Selection{
+		From: sourceS3, To: destination, Metadata: source, Bucket: r.bucket, Prefix: r.prefix, Into: r.into,
+		DryRun: r.dryRun, Report: func(line string) { status.Println(line) },
+	}, &progress)
 	status.Close()
 
-	if errors.Is(err, s3import.ErrNoObjects) {
+	if errors.Is(err, restore.ErrNoObjects) {
 		return ozerr.New(ozerr.KeyNotFound, "the restore point of %s has no object in bucket %s that begins with %q. "+
 			"Check the prefix, or choose a time with --at at which the objects existed",
 			timeOf(point), r.bucket, r.prefix)
@@ -46,7 +45,7 @@ func (r *restoring) copyObjects(ctx context.Context, source *client.Client, sour
 }
 
 // summarizeObjects prints how many objects have come back, or would in a dry run.
-func (r *restoring) summarizeObjects(progress *s3import.Progress, point backup.Point) error {
+func (r *restoring) summarizeObjects(progress *restore.Progress, point backup.Point) error {
 	verb := "Restored"
 	if r.dryRun {
 		verb = "Would restore"

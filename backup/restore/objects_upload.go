@@ -1,4 +1,4 @@
-package s3import
+package restore
 
 import (
 	"bytes"
@@ -60,7 +60,7 @@ func (r *objectRestore) upload(ctx context.Context, original version, stored *cl
 	sendPart := func(ctx context.Context, index int, put func(s3client.Body) error) error {
 		return r.stream(ctx, original, parts[index].Number, put)
 	}
-	err = upload.PutParts(ctx, len(parts), r.Threads, sendPart)
+	err = upload.PutParts(ctx, len(parts), Threads, sendPart)
 	if err == nil {
 		err = upload.Complete(ctx, ifFree)
 	}

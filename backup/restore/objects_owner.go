@@ -1,4 +1,4 @@
-package s3import
+package restore
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type ownerDocument struct {
 // question, so errors only leave the answer unknown.
 func (r *objectRestore) findOwner(ctx context.Context) bucketOwner {
 	var ofBucket, ofKey ownerDocument
-	if acl, err := r.to.setting(ctx, r.Into, "acl"); err == nil {
+	if acl, err := r.to.Setting(ctx, r.Into, "acl"); err == nil {
 		_ = xml.Unmarshal(acl, &ofBucket)
 	}
 	// S3 tells the id under which a key writes only in the list of buckets.

@@ -1,4 +1,4 @@
-package s3import
+package restore
 
 import (
 	"bytes"
@@ -67,7 +67,7 @@ func (r *objectRestore) lookUp(ctx context.Context, v version) (header http.Head
 // mayBeSuspended reports whether the versioning of the destination's bucket is suspended or unknown. It asks each time,
 // because the owner can suspend it during a restore.
 func (r *objectRestore) mayBeSuspended(ctx context.Context) bool {
-	versioning, err := r.to.setting(ctx, r.Into, "versioning") // not every key may read this
+	versioning, err := r.to.Setting(ctx, r.Into, "versioning") // not every key may read this
 	return err != nil || s3client.VersioningStatus(versioning) == minio.Suspended
 }
 
@@ -139,7 +139,7 @@ func (r *objectRestore) sameContent(ctx context.Context, original, existing vers
 }
 
 // digest reads an object from a store, and returns the SHA-256 of its content.
-func (r *objectRestore) digest(ctx context.Context, s *store, v version) ([]byte, error) {
+func (r *objectRestore) digest(ctx context.Context, s *s3client.Client, v version) ([]byte, error) {
 	sum := sha256.New()
 	err := r.Transfer(ctx, func() error {
 		resp, err := s.Do(ctx, v.Request(http.MethodGet, ""))

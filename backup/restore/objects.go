@@ -2,7 +2,7 @@
 // them. Each upload has the condition that its key is free. No state is kept between runs: an object that exists is
 // compared with the original.
 
-package s3import
+package restore
 
 import (
 	"cmp"
@@ -14,80 +14,102 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/transfer"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
-// Selection names the objects that RestoreObjects brings back.
+// Threads is how many objects are copied at a time.
+const Threads = 16
+
+// Selection names the objects that Objects brings back.
 type Selection struct {
-	// Metadata is a client of the store behind Options.From. It knows what S3 does not tell: the sizes of parts, and
-	// the context of SSE-KMS.
+	From, To s3client.Endpoint // the store that serves the restore point, and the destination
+	// Metadata is a client of the store behind From. It knows what S3 does not tell: the sizes of parts, and the
+	// context of SSE-KMS.
 	Metadata       *client.Client
 	Bucket, Prefix string // at the source
 	Into           string // the bucket at the destination
+	DryRun         bool
+	Report         func(line string) // is called by several goroutines
 }
+
+// Progress counts the objects of a Selection. Its fields may be read while they are restored.
+type Progress struct {
+	transfer.Progress
+	RestoredBytes atomic.Int64 // CopiedBytes without the uploads that have failed
+}
+
+type version = s3client.Version
 
 // ErrNoObjects means that the source has no object with the prefix.
 var ErrNoObjects = errors.New("no object has the prefix")
-
-// The kinds of lines that RestoreObjects reports.
-const (
-	wouldRestore   = "would restore"
-	createdBucket  = "created bucket"
-	existingBucket = "existing bucket"
-	differs        = "differs"
-	notRestored    = "not restored"
-)
 
 // conflict says how an object at the destination differs from the original.
 type conflict string
 
 func (c conflict) Error() string { return string(c) }
 
-// objectRestore is a run of RestoreObjects. The name of its bucketImport is that of the destination's bucket.
+// objectRestore is a run of Objects.
 type objectRestore struct {
-	*bucketImport
 	Selection
-	owner            bucketOwner
-	hasCreatedBucket bool
+	*s3client.Copier
+	from, to            *s3client.Client
+	progress            *Progress
+	owner               bucketOwner
+	existsAtDestination bool // the bucket
+	hasCreatedBucket    bool
 
 	conflicts, failures atomic.Int64 // objects
 	denied              atomic.Bool  // the destination has refused the key for an object
 	backupFailed        atomic.Bool  // the source could not serve an object
 }
 
-// RestoreObjects uploads the current objects of a selection that the destination lacks, with their metadata, tags and
-// kind of encryption. It creates the bucket if necessary, but changes no setting and replaces no object. It uses the
-// fields From, To, Threads, DryRun, Patience and Report of options. A dry run counts in progress what it would copy.
+// Objects uploads the current objects of a selection that the destination lacks, with their metadata, tags and kind of
+// encryption. It creates the bucket if necessary, but changes no setting and replaces no object. A dry run counts in
+// progress what it would copy.
 //
-// The error is ErrNoObjects if the selection is empty. It has the code Incomplete if objects differ or could not be
-// restored, each of which has been reported.
-func RestoreObjects(ctx context.Context, options Options, selection Selection, progress *Progress) error {
-	options.From.ErrUnreadable = errBackup
-	from, err := newStore(options.From, minio.BucketLookupPath, options.Threads)
+// The error is ErrNoObjects if the selection is empty. It has the code s3import.Incomplete if objects differ or could
+// not be restored, each of which has been reported.
+func Objects(ctx context.Context, selection Selection, progress *Progress) error {
+	from, to, copier, err := connect(selection.From, selection.To, &progress.Progress)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	im, err := newImporter(options, from, progress)
-	if err != nil {
-		return err
-	}
-	defer im.to.Close()
-	im.to.WritesAsNew = true
+	defer to.Close()
+	to.WritesAsNew = true
 
-	r := &objectRestore{bucketImport: &bucketImport{importer: im, name: selection.Into}, Selection: selection}
+	r := &objectRestore{Selection: selection, Copier: copier, from: from, to: to, progress: progress}
 	err = r.run(ctx)
 	if err != nil && ctx.Err() != nil {
 		return ozerr.New(ozerr.Canceled, "the restore was interrupted. Run the same command again to continue")
 	}
 	return err
+}
+
+// connect returns clients of the two stores, which the caller closes.
+func connect(source, destination s3client.Endpoint,
+	progress *transfer.Progress) (from, to *s3client.Client, _ *s3client.Copier, _ error) {
+	source.ErrUnreadable = errBackup
+	destination.Region = cmp.Or(destination.Region, "us-east-1")
+	from, fromErr := s3client.New(source, minio.BucketLookupPath, Threads)
+	to, toErr := s3client.New(destination, minio.BucketLookupPath, Threads)
+	return from, to, s3client.NewCopier("restore", from, to, Threads, 0, progress), cmp.Or(toErr, fromErr)
+}
+
+// report shows the user a line about a bucket or a key.
+func (r *objectRestore) report(kind, name, reason string) {
+	r.Report(s3import.Difference{Kind: kind, Subject: s3import.Printable(name), Reason: reason}.String())
 }
 
 func (r *objectRestore) run(ctx context.Context) error {
@@ -111,7 +133,7 @@ func (r *objectRestore) run(ctx context.Context) error {
 	}
 
 	workers, ctx := errgroup.WithContext(ctx)
-	workers.SetLimit(r.Threads)
+	workers.SetLimit(Threads)
 	err = r.eachOriginal(ctx, func(o client.ObjectInfo) {
 		workers.Go(func() error { return r.reportOutcome(ctx, o.Key, r.restoreObject(ctx, o.Key)) })
 	})
@@ -148,8 +170,8 @@ func (r *objectRestore) prepareBucket(ctx context.Context) (err error) {
 	if r.existsAtDestination {
 		r.owner = r.findOwner(ctx)
 		if r.Into != r.Bucket { // the user may have meant a new bucket
-			r.report(Difference{Kind: existingBucket, Subject: r.Into, Reason: "it belongs to " +
-				cmp.Or(r.owner.name, "an unknown user") + ", and its policy decides who can read the objects"})
+			r.report("existing bucket", r.Into, "it belongs to "+cmp.Or(r.owner.name, "an unknown user")+
+				", and its policy decides who can read the objects")
 		}
 		return nil
 	}
@@ -162,8 +184,7 @@ func (r *objectRestore) prepareBucket(ctx context.Context) (err error) {
 	r.existsAtDestination = true
 	r.hasCreatedBucket = true
 	r.owner = r.findOwner(ctx)
-	r.report(Difference{Kind: createdBucket, Subject: r.Into,
-		Reason: "it is private, and belongs to " + cmp.Or(r.owner.name, "the user of the key")})
+	r.report("created bucket", r.Into, "it is private, and belongs to "+cmp.Or(r.owner.name, "the user of the key"))
 	return nil
 }
 
@@ -174,7 +195,7 @@ func (r *objectRestore) bucketError(ctx context.Context, err error, advice strin
 			"access to bucket %s: %s", r.Into, advice)
 	}
 	return cmp.Or[error](r.FatalError(ctx, err),
-		ozerr.New(ozerr.InvalidRequest, "bucket %s: %s", printable(r.Into), s3client.Describe(err)))
+		ozerr.New(ozerr.InvalidRequest, "bucket %s: %s", s3import.Printable(r.Into), s3client.Describe(err)))
 }
 
 // restoreObject uploads the object with this key, unless the destination has one. The error is a conflict if that
@@ -202,12 +223,10 @@ func (r *objectRestore) restoreObject(ctx context.Context, key string) error {
 			}
 		}
 		if r.DryRun {
-			r.report(Difference{Kind: wouldRestore, Subject: printable(key), Reason: bytesText(original.Size)})
-			r.progress.RestoredBytes.Add(original.Size)
-			r.progress.Copied.Add(1)
-			return nil
+			r.report("would restore", key, humanize.IBytes(uint64(original.Size)))
+		} else {
+			err = r.upload(ctx, original, &stored)
 		}
-		err := r.upload(ctx, original, &stored)
 		if err == nil {
 			r.progress.RestoredBytes.Add(original.Size)
 			r.progress.Copied.Add(1)
@@ -283,7 +302,7 @@ func (r *objectRestore) reportOutcome(ctx context.Context, key string, err error
 	}
 	if how, isConflict := errors.AsType[conflict](err); isConflict {
 		r.conflicts.Add(1)
-		r.report(Difference{Kind: differs, Subject: printable(key), Reason: string(how)})
+		r.report("differs", key, string(how))
 		return nil
 	}
 	if fatal := r.FatalError(ctx, err); fatal != nil {
@@ -296,7 +315,7 @@ func (r *objectRestore) reportOutcome(ctx context.Context, key string, err error
 		r.backupFailed.Store(true)
 	}
 	r.failures.Add(1)
-	r.report(Difference{Kind: notRestored, Subject: printable(key), Reason: s3client.Describe(err)})
+	r.report("not restored", key, s3client.Describe(err))
 	return nil
 }
 
@@ -304,7 +323,7 @@ func (r *objectRestore) reportOutcome(ctx context.Context, key string, err error
 func (r *objectRestore) verdict() error {
 	var sentences []string
 	if n := r.failures.Load(); n > 0 {
-		sentences = append(sentences, fmt.Sprintf("%s cannot be restored, as listed above", objectsText(n)))
+		sentences = append(sentences, english.Plural(int(n), "object", "")+" cannot be restored, as listed above")
 	}
 	if r.backupFailed.Load() {
 		sentences = append(sentences, `"ozone backup verify" lists the damaged files of a backup, and another restore `+
@@ -317,10 +336,10 @@ func (r *objectRestore) verdict() error {
 	}
 	if n := r.conflicts.Load(); n > 0 {
 		sentences = append(sentences, fmt.Sprintf("%s in bucket %s would be replaced, which a restore never does. "+
-			"To get the old content, name another bucket with --into", objectsText(n), r.Into))
+			"To get the old content, name another bucket with --into", english.Plural(int(n), "object", ""), r.Into))
 	}
 	if sentences == nil {
 		return nil
 	}
-	return ozerr.New(Incomplete, "%s", strings.Join(sentences, ". "))
+	return ozerr.New(s3import.Incomplete, "%s", strings.Join(sentences, ". "))
 }
