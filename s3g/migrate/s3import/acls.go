@@ -19,7 +19,7 @@ import (
 // reportBucketACL reports the grants that only the source's bucket has. It also finds out whether the objects there
 // can have any.
 func (b *bucketImport) reportBucketACL(ctx context.Context) error {
-	if !b.checking || b.Restore || b.sourceIsMinIO {
+	if !b.checking || slices.Contains(b.Except, "acl") || b.sourceIsMinIO {
 		return nil
 	}
 	// Without the right to read this setting, the ACLs tell the same, with a request for each object.

@@ -114,7 +114,7 @@ func (b *bucketImport) stopWithoutEncryption() error {
 	d.Kind = Missing
 	const isFixable = false // only a recorded failure counts
 	why := b.whyUnfixed(d, isFixable)
-	if why == "" || b.from == nil || b.Restore || accepted(b.Accept, d) {
+	if why == "" || b.from == nil || accepted(b.Accept, d) {
 		return nil
 	}
 	return ozerr.New(Incomplete, "no object was copied, because the source encrypts bucket %s, and Mini Ozone cannot: "+
@@ -158,10 +158,8 @@ func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
 	if b.checking { // this pass changes nothing
 		return nil
 	}
-	if b.Restore {
-		// The source is a backup that is being restored. An existing bucket may hold newer data, so a restore fills
-		// only a bucket that it has created itself.
-		return b.refuseExisting()
+	if b.OnlyNew {
+		return ErrBucketExists
 	}
 	if b.Exclusive {
 		if err := b.finishKilledAttempt(ctx); err != nil {
@@ -206,10 +204,7 @@ func (b *bucketImport) create(ctx context.Context) error {
 		return err
 	}
 	b.existsAtDestination = true
-
-	// The import as a whole keeps a list of its new buckets, because a restore sets their policies at the very end.
-	wholeImport := b.importer
-	wholeImport.created = append(wholeImport.created, b)
+	b.progress.CreatedBuckets.Add(1)
 	return b.replaceDefaultBlock(ctx)
 }
 

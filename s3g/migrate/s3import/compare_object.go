@@ -313,7 +313,9 @@ func (o *objectImport) handleOnlyAtDestination(ctx context.Context, listed versi
 		if !reportClientWrite {
 			return nil
 		}
-		return o.fixOrReport(ctx, o.difference(Kept, listed, WrittenByClient), nil /* no fix */)
+		d := o.difference(Kept, listed, "a client has written it to Mini Ozone")
+		d.IsAddedByClient = true
+		return o.fixOrReport(ctx, d, nil /* no fix */)
 	}
 
 	// MinIO's listings hide some keys, so make sure that the original is really gone.

@@ -20,7 +20,7 @@ func TestSameSetting(t *testing.T) {
 		{`{"Action":["a","b"]}`, `{"Action": ["b", "a"]}`, true},
 		{`{"Action":["a","b"]}`, `{"Action":["a b"]}`, false},
 	} {
-		if sameSetting([]byte(c.a), []byte(c.b)) != c.same {
+		if SameSetting([]byte(c.a), []byte(c.b)) != c.same {
 			t.Errorf("%s and %s: want %v", c.a, c.b, c.same)
 		}
 	}

@@ -56,7 +56,7 @@ func (p *policyBypass) RoundTrip(r *http.Request) (*http.Response, error) {
 // bypassCopiedPolicy makes the import bypass the destination's bucket policy, if that has a Deny and may come from the
 // source, and if the gateway allows it. Otherwise a Deny of only some actions is the operator's, and binds the import.
 func (b *bucketImport) bypassCopiedPolicy(ctx context.Context) {
-	if b.from == nil || b.Restore {
+	if b.from == nil {
 		return
 	}
 	var want []byte

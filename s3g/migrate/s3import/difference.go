@@ -29,15 +29,14 @@ const (
 	Note    = "note"
 )
 
-// WrittenByClient is the reason of a Kept version that replaces nothing that the source has.
-const WrittenByClient = "a client has written it to Mini Ozone"
-
 // Difference is something in which the destination is not like the source.
 type Difference struct {
 	Kind     string
 	Subject  string // such as "object photos/cat.jpg" or "user alice"
 	Reason   string // what differs, and why an import could not change it; may be empty
 	Accepted bool   // by Options.Accept
+	// IsAddedByClient marks a Kept version that replaces nothing that the source has.
+	IsAddedByClient bool
 
 	Bucket, Setting string // those that it is about, if any
 }
@@ -87,9 +86,8 @@ func accepted(patterns []string, d Difference) bool {
 func (im *importer) mayFix(d Difference) bool {
 	switch d.Kind {
 	case Outdated:
-		// The source seems to have replaced the version since it was copied. But a backup that is being restored must
-		// never replace what the destination has.
-		return !im.Restore
+		// The source seems to have replaced the version since it was copied.
+		return !im.OnlyNew
 	case Different:
 		// Either store may have made the change, so the operator has to decide.
 		return im.Overwrite

@@ -34,6 +34,9 @@ import (
 // Incomplete is the code of the error if the stores differ at the end.
 const Incomplete ozerr.Code = "IMPORT_INCOMPLETE"
 
+// ErrBucketExists is the error if Options.OnlyNew refuses a bucket.
+var ErrBucketExists = ozerr.New(ozerr.InvalidRequest, "the destination has the bucket")
+
 // Options define what to copy.
 type Options struct {
 	From, To Endpoint
@@ -47,14 +50,15 @@ type Options struct {
 	Overwrite bool
 	// Delete removes the users, policies, settings, buckets and copies of versions that the source does not have.
 	Delete bool
-	// Restore means that the source is an earlier state of the destination. See restore.go.
-	Restore bool
+	// OnlyNew fills only buckets that the import creates, and replaces no version that arrives there meanwhile. Any
+	// other bucket ends the import with ErrBucketExists.
+	OnlyNew bool
+	// Except are the bucket settings that are neither copied nor compared. "acl" includes the ACLs of objects.
+	Except []string
 	// Exclusive means that only this import, and earlier attempts of it, have written to the destination.
 	Exclusive bool
 	// HasTarget tells Survey whether the destination has the target of notifications with this id. nil: unknown.
 	HasTarget func(id string) bool
-	// Policy, if set, stands in for the bucket policy of the source, which has been removed so that all can be read.
-	Policy []byte
 	// Accept are differences, as Difference.String returns them, with which the import is complete. Delete does
 	// not remove them. A line that ends with * stands for all that begin like it.
 	Accept []string
@@ -69,9 +73,10 @@ type Options struct {
 // Its fields may be read while the import runs.
 type Progress struct {
 	transfer.Progress
-	Updated      atomic.Int64 // have got other tags or locks
-	Unchecked    atomic.Int64 // copied versions for which the source has no digest
-	InSecondPass atomic.Bool  // the copying is over, and its result is being checked
+	Updated        atomic.Int64 // have got other tags or locks
+	Unchecked      atomic.Int64 // copied versions for which the source has no digest
+	CreatedBuckets atomic.Int64
+	InSecondPass   atomic.Bool // the copying is over, and its result is being checked
 }
 
 // importer is a running import.
@@ -84,8 +89,7 @@ type importer struct {
 	settings          settings      // usually those of from
 	sourceHasAdminAPI bool          // the source is MinIO, or has its admin API
 	progress          *Progress
-	checking          bool            // this pass reports differences, and changes nothing
-	created           []*bucketImport // the buckets that this import has created
+	checking          bool // this pass reports differences, and changes nothing
 	// hasOpaqueETags says that a folder has ETags which only look like MD5s, as after "minio server --no-compat".
 	hasOpaqueETags atomic.Bool
 
@@ -145,12 +149,7 @@ func Run(ctx context.Context, options Options, progress *Progress) error {
 	stopCounting := ticks.Go(ctx, im.count)
 	defer stopCounting()
 
-	importErr := im.runPasses(func() error { return im.reconcileStores(ctx) })
-	if options.Restore {
-		// A restore sets the bucket policies last, even after a failure, and returns the more serious error.
-		return im.restorePolicies(ctx, importErr)
-	}
-	return importErr
+	return im.runPasses(func() error { return im.reconcileStores(ctx) })
 }
 
 // runPasses calls reconcile twice: first to fix the differences between the stores, and then, with im.checking set, to

@@ -90,6 +90,31 @@ func (s *stores) differs(want ...string) {
 	}
 }
 
+// answerSettings makes the source answer with these documents, by their query parameters.
+func (s *stores) answerSettings(documents map[string]string) {
+	s.watchSource(func(w http.ResponseWriter, r *http.Request) bool {
+		for name, document := range documents {
+			if r.URL.Query().Has(name) {
+				_, _ = io.WriteString(w, document)
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// watchSource calls f before each request to the source.
+func (s *stores) watchSource(f func(http.ResponseWriter, *http.Request) (answered bool)) {
+	source := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.from.EndpointURL().Host})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !f(w, r) {
+			source.ServeHTTP(w, r)
+		}
+	}))
+	s.t.Cleanup(server.Close)
+	s.options.From.URL = server.URL
+}
+
 func (s *stores) makeBucket(name string, versioned bool) {
 	s.t.Helper()
 	if err := s.from.MakeBucket(s.t.Context(), name, minio.MakeBucketOptions{}); err != nil {

@@ -16,9 +16,8 @@ func classOfCopy(original version) string {
 }
 
 // reportLeftBehind reports the ids, storage classes and ACLs that the copies of an object's versions do not have.
-// A restore says itself what it leaves out.
 func (o *objectImport) reportLeftBehind(ctx context.Context) error {
-	if !o.checking || o.Restore {
+	if !o.checking {
 		return nil
 	}
 	indexes := indexByID(o.atDestination)

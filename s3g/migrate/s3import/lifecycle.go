@@ -27,7 +27,7 @@ func (r *lifecycleRule) keepOneSelector() bool {
 	case prefix < 0 || filter < 0:
 	case r.Elements[prefix].Content == "":
 		r.Elements = slices.Delete(r.Elements, prefix, prefix+1)
-	case sameSetting([]byte("<Filter>"+r.Elements[filter].Content+"</Filter>"), []byte("<Filter/>")):
+	case SameSetting([]byte("<Filter>"+r.Elements[filter].Content+"</Filter>"), []byte("<Filter/>")):
 		r.Elements = slices.Delete(r.Elements, filter, filter+1)
 	default:
 		return false

@@ -61,7 +61,7 @@ func (b *bucketImport) replaceDefaultBlock(ctx context.Context) error {
 // countsAsNoBlock reports whether the destination's block have is only the default, and does not stand against the
 // source's block want. That is so unless want would let public ACLs take effect in an existing bucket.
 func countsAsNoBlock(have, want []byte) bool {
-	isDefault := have != nil && sameSetting(have, []byte(ignorePublicACLs))
+	isDefault := have != nil && SameSetting(have, []byte(ignorePublicACLs))
 	return isDefault && (want == nil || bytes.Contains(want, []byte(ignoreFlag)))
 }
 

@@ -64,3 +64,15 @@ func TestBlockOfTheSourceReplacesTheDefaultOfANewBucket(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultDocumentsOfCephAreNoSettings(t *testing.T) {
+	t.Parallel()
+	s := newStores(t)
+	s.makeBucket("docs", false)
+	s.answerSettings(map[string]string{
+		"replication": "<ReplicationConfiguration><Role></Role></ReplicationConfiguration>",
+		"publicAccessBlock": "<BlockPublicAccess><BlockPublicAcls>false</BlockPublicAcls>" +
+			"<RestrictPublicBuckets>false</RestrictPublicBuckets></BlockPublicAccess>",
+	})
+	s.must()
+}

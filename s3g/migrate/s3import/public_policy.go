@@ -133,7 +133,7 @@ func (b *bucketImport) restrictionStays(ctx context.Context) (bool, error) {
 // without Options.Overwrite and Options.Delete, a policy stays that the source has narrowed or removed.
 func (b *bucketImport) inspectPublicPolicy(ctx context.Context) error {
 	isWanted := accepted(b.Accept, b.restriction())
-	if b.checking || b.from == nil || b.Restore || !b.existsAtDestination || isWanted {
+	if b.checking || b.from == nil || !b.existsAtDestination || isWanted {
 		return nil
 	}
 	policy, err := b.to.setting(ctx, b.name, "policy")
@@ -145,7 +145,7 @@ func (b *bucketImport) inspectPublicPolicy(ctx context.Context) error {
 		return err
 	}
 	original, _, err := b.usableSetting(ctx, "policy")
-	b.hasPolicyOfSource = err == nil && sameSetting(original, policy)
+	b.hasPolicyOfSource = err == nil && SameSetting(original, policy)
 	// If the block cannot be read, the bucket counts as open.
 	if block, _ := b.to.setting(ctx, b.name, blockSetting); !blockOf(block).RestrictPublicBuckets {
 		b.public = bucket

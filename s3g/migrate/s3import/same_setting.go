@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// sameSetting reports whether two configurations mean the same. Stores write them in their own ways, so these do not
+// SameSetting reports whether two configurations mean the same. Stores write them in their own ways, so these do not
 // count: the order of elements, elements that are empty or false, and ids, which stores create if they are missing.
-func sameSetting(a, b []byte) bool {
+func SameSetting(a, b []byte) bool {
 	var x, y any
 	if json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil {
 		return canonicalJSON(x) == canonicalJSON(y)

@@ -35,8 +35,7 @@ func (b *bucketImport) compareSettings(ctx context.Context, names []string) erro
 		if name == blockSetting && b.sourceIsMinIO {
 			continue
 		}
-		// A restore sets the policy last, because the policy may deny the restore's own requests.
-		if name == "policy" && b.Restore {
+		if slices.Contains(b.Except, name) {
 			continue
 		}
 		compareErr := b.compareSetting(ctx, name)
@@ -49,6 +48,15 @@ func (b *bucketImport) compareSettings(ctx context.Context, names []string) erro
 
 func (b *bucketImport) settingDifference(name string) Difference {
 	return Difference{Subject: "setting " + name + " of " + b.name, Bucket: b.name, Setting: name}
+}
+
+// reportSettingNote shows the operator the line "note on setting NAME of BUCKET: TEXT".
+func (b *bucketImport) reportSettingNote(name, text string) {
+	note := b.settingDifference(name)
+	note.Kind = Note
+	note.Subject = "on " + note.Subject
+	note.Reason = text
+	b.report(note)
 }
 
 // compareSetting compares one bucket setting, such as "lifecycle", between the stores, and fixes or reports any
@@ -72,13 +80,6 @@ func (b *bucketImport) compareSetting(ctx context.Context, name string) error {
 	})
 	if err != nil {
 		return err
-	}
-
-	if b.Restore { // the source is a backup, and some old settings are not safe to bring back
-		backupHasSetting := want != nil || unsupportedParts != nil
-		if backupHasSetting && b.skipInRestore(name, want) {
-			return nil
-		}
 	}
 
 	b.reportOmitted(unsupportedParts)
@@ -125,7 +126,7 @@ func classifySetting(name string, have, want []byte) (kind string, differs bool)
 	}
 
 	switch {
-	case sameSetting(want, have):
+	case SameSetting(want, have):
 		return "", false
 	case have == nil || hasDefaultBlock:
 		return Missing, true
@@ -176,9 +177,6 @@ func (b *bucketImport) saferWithout(name string, doc []byte) bool {
 // omitted describes those parts for the operator. doc is nil if the source lacks the setting, or nothing of it is left.
 func (b *bucketImport) usableSetting(ctx context.Context, name string) (doc []byte, omitted []string, err error) {
 	doc, err = b.settings.setting(ctx, b.name, name)
-	if name == "policy" && b.Policy != nil {
-		return b.Policy, nil, nil // Options.Policy overrides whatever the source has answered, even an error
-	}
 	if err != nil || doc == nil {
 		return nil, nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -21,7 +20,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -247,44 +245,14 @@ func (r *restoring) settingsWith(values map[string]string) (*conf.Config, error)
 // bucket policy. It returns the number of copied versions. It fails if the copy differs from the source afterwards.
 func (r *restoring) importBucket(ctx context.Context, source, destination s3client.Endpoint,
 	policy []byte) (copied int64, _ error) {
-	failures := 0
-	report := func(d s3import.Difference) {
-		if d.Kind == s3import.Extra || d.Reason == s3import.WrittenByClient {
-			return // the running store may have objects of its own
-		}
-		fmt.Fprintln(r.Err, d)
-		// Notes are only informational, and accepted differences are those that waivedImportChecks allows. The user
-		// sees both, but they do not fail the restore.
-		if d.Kind != s3import.Note && !d.Accepted {
-			failures++
-		}
-	}
-
 	var progress s3import.Progress
 	bar := cli.NewProgress(r.Err, -1, "restoring")
 	defer bar.Close()
 	stopUpdates := ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })
 	defer stopUpdates()
 
-	source.ErrUnreadable = errors.New("it cannot be read from the backup")
-	err := s3import.Run(ctx, s3import.Options{
-		From: source, To: destination, Buckets: []string{r.bucket}, Threads: restore.Threads,
-		Restore: true, Policy: policy, Accept: waivedImportChecks(r.bucket), Report: report,
-	}, &progress)
-	if errors.Is(err, ozerr.Canceled) {
-		return 0, ozerr.Wrap(ozerr.Canceled, context.Canceled, "the restore was interrupted. If it has created the "+
-			"bucket, delete the bucket before you repeat the command")
-	}
-	// Run returns the code Incomplete if differences remain, even those that report has ignored. So disregard that
-	// verdict, and go by our own count.
-	if err != nil && !errors.Is(err, s3import.Incomplete) {
-		return 0, err
-	}
-	if failures > 0 {
-		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the restore point as listed above. "+
-			"To start again, delete the bucket and repeat the command")
-	}
-	return progress.Copied.Load(), nil
+	err := restore.Bucket(ctx, source, destination, r.bucket, policy, r.Err, &progress)
+	return progress.Copied.Load(), err
 }
 
 // destination returns the S3 endpoint that --endpoint names, with the credentials from the environment. Without
@@ -301,16 +269,4 @@ func (r *restoring) destination() (s3client.Endpoint, error) {
 		SessionToken: r.Variable("AWS_SESSION_TOKEN"),
 		Authorities:  trusted,
 	}, nil
-}
-
-// waivedImportChecks returns the checks of s3import that must not stop the restore of a bucket. s3import identifies
-// each check by a fixed text.
-func waivedImportChecks(bucket string) []string {
-	return []string{
-		// This check demands that the source is a different store than the destination. But a restored store has the
-		// same id as its original.
-		"different source",
-		// The quota cannot always be compared, because the owner of a bucket is not allowed to read it.
-		"unchecked setting quota of " + bucket,
-	}
 }
