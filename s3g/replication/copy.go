@@ -3,8 +3,6 @@ package replication
 import (
 	"cmp"
 	"context"
-	"crypto/md5"
-	"encoding/hex"
 	"errors"
 	"io"
 	"net/http"
@@ -175,7 +173,7 @@ func checksumOf(p client.Part, algorithm string) s3client.Checksum {
 // etagIfMD5 returns etag, or "" if the ETag may not be an MD5 sum: because of its form, because another store has
 // chosen it (foreign), or because of the encryption.
 func (v *version) etagIfMD5(etag string, foreign bool) string {
-	if len(etag) != hex.EncodedLen(md5.Size) || foreign || encryption.HasRandomETag(v.stored.Encryption) {
+	if s3client.MD5In(etag, nil) == nil || foreign || encryption.HasRandomETag(v.stored.Encryption) {
 		return ""
 	}
 	return etag

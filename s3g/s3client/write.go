@@ -45,7 +45,7 @@ type Body struct {
 func (b Body) addTo(r *Request) {
 	r.Body = b.Reader
 	r.Size = b.Size
-	if sum, err := hex.DecodeString(b.MD5); err == nil && len(sum) == md5.Size {
+	if sum := MD5In(b.MD5, nil); sum != nil {
 		r.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum))
 	}
 	if b.Checksum.Value != "" && !b.Checksum.Composite {

@@ -50,7 +50,7 @@ func (b *bucketImport) writeCopy(ctx context.Context, job versionCopy) error {
 	if job.Marker {
 		return b.Retry(ctx, func() error { return b.to.PutMarker(ctx, job.atDestination(job.version)) })
 	}
-	if !isMD5(job.ETag) { // typically a multipart object, whose ETag has a suffix such as "-3"
+	if s3client.MD5In(job.ETag, nil) == nil { // typically a multipart object, whose ETag has a suffix such as "-3"
 		return b.copyMultipart(ctx, job)
 	}
 
@@ -153,11 +153,6 @@ func (b *bucketImport) copyWhole(ctx context.Context, c versionCopy) error {
 	return b.Transfer(ctx, func() error { return b.tryCopyWhole(ctx, c) })
 }
 
-func isMD5(etag string) bool {
-	raw, err := hex.DecodeString(etag)
-	return err == nil && len(raw) == 16
-}
-
 // errNoDigest means that the source has no digest with which the content of an object could be verified.
 const errNoDigest = s3client.Refusal("the source has no digest of the object")
 
@@ -177,7 +172,7 @@ func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error 
 		return err
 	}
 
-	etagIsMD5 := isMD5(job.ETag) && !opaqueETag(sourceMetadata.ImmutableHeaders)
+	etagIsMD5 := s3client.MD5In(job.ETag, sourceMetadata.ImmutableHeaders) != nil
 	// A composite checksum is computed from the original parts, so it cannot verify a single PUT.
 	hasFullChecksum := metadata.Checksum.Value != "" && !metadata.Checksum.Composite
 	if !etagIsMD5 && !hasFullChecksum {
@@ -230,11 +225,4 @@ func (s *store) requestIfUnchanged(ctx context.Context, r request, etag string) 
 	r.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
 	resp, err := s.Do(ctx, r)
 	return resp, mapToErrChanged(err)
-}
-
-// opaqueETag reports whether the ETag of an object does not depend on its content, as with
-// SSE-KMS and SSE-C on AWS.
-func opaqueETag(h http.Header) bool {
-	return strings.HasPrefix(h.Get(s3client.EncryptionHeader), "aws:kms") ||
-		h.Get("X-Amz-Server-Side-Encryption-Customer-Algorithm") != ""
 }

@@ -123,7 +123,7 @@ func (b *bucketImport) beginUpload(ctx context.Context, job versionCopy) (*s3cli
 		return nil, partLayout{}, err
 	}
 	// If the destination encrypts with a KMS, the ETags of its parts are not MD5s, and cannot verify the copy.
-	if opaqueETag(upload.Header) {
+	if s3client.HasOpaqueETag(upload.Header) {
 		layout.opaqueETags = true
 	}
 	return upload, layout, nil
@@ -152,7 +152,7 @@ func (s *store) findParts(ctx context.Context, v version) (partLayout, error) {
 		layout = guessPartLayout(v.Size, partCount(v.ETag))
 	}
 	// Only an ETag that was computed from the MD5s of the parts can verify the copy. Such an ETag ends in "-COUNT".
-	layout.opaqueETags = opaqueETag(resp.Header) || !strings.Contains(v.ETag, "-")
+	layout.opaqueETags = s3client.HasOpaqueETag(resp.Header) || !strings.Contains(v.ETag, "-")
 	return layout, resp.Body.Close()
 }
 

@@ -5,16 +5,15 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash"
 	"io"
-	"strings"
 	"sync"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 var errDiffers = errors.New("the download differs from the object, perhaps because a proxy changes it")
@@ -99,11 +98,7 @@ func digestOf(info minio.ObjectInfo) (hash.Hash, []byte) {
 			return algorithm.Hasher(), sum
 		}
 	}
-	sum, err := hex.DecodeString(info.ETag)
-	looksLikeMD5 := err == nil && len(sum) == md5.Size
-	// With aws:kms, the ETag looks like an MD5, but is not that of the content.
-	isOpaque := strings.HasPrefix(info.Metadata.Get(encrypt.SseGenericHeader), "aws:kms")
-	if looksLikeMD5 && !isOpaque {
+	if sum := s3client.MD5In(info.ETag, info.Metadata); sum != nil {
 		return md5.New(), sum
 	}
 	return nil, nil
