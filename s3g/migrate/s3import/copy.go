@@ -195,9 +195,15 @@ func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error 
 		return mapToErrChanged(err)
 	}
 	// Each block has passed MinIO's own checksum, so MinIO would serve exactly these bytes.
-	if !computesMD5 && strings.Contains(err.Error(), "MD5") {
-		b.noteOpaqueETag(job.version)
-		return b.tryCopyWhole(ctx, job)
+	if etagIsMD5 && !computesMD5 { // BadDigest does not tell whether the ETag or the checksum is wrong
+		sum, err := b.computeMD5(ctx, job.version)
+		if err != nil {
+			return err
+		}
+		if !strings.EqualFold(sum, job.ETag) {
+			b.noteOpaqueETag(job.version)
+			return b.tryCopyWhole(ctx, job)
+		}
 	}
 	if mayHaveWrongChecksum(job.version) {
 		job.Checksum = s3client.Checksum{}

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
@@ -90,15 +89,15 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	query := url.Values{"overwrite": {strconv.FormatBool(im.Overwrite)}}
 	response, err := im.to.admin.Send(ctx, http.MethodPut, operation, query, zipped)
 	_, isFolder := im.source.(folder)
-	isOpenMode := isStatus(err, http.StatusBadRequest) && strings.Contains(err.Error(), "open mode")
-	if isFolder && isOpenMode {
+	refusal, isRefused := errors.AsType[*api.Error](err)
+	if isFolder && isRefused && refusal.Code == api.OpenMode {
 		const reason = "not copied, because rights do not apply in open mode: any access key may do everything"
 		return im.fixOrReport(ctx, Difference{Kind: Note, Subject: "on users", Reason: reason}, nil)
 	}
 	if isStatus(err, http.StatusBadRequest) { // for example, the destination runs without authentication
 		return im.fixOrReport(ctx, Difference{Kind: Unsupported, Subject: "users", Reason: err.Error()}, nil)
 	}
-	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.ImportIncomplete {
+	if isRefused && refusal.Code == api.ImportIncomplete {
 		return ozerr.New(Incomplete, "%s", refusal.Message) // later requests would only fail, and hide the reason
 	}
 	if err != nil {

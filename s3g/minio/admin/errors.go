@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -19,8 +20,9 @@ var errVersion = &s3err.Error{
 
 // errOpenMode is the error for documents that are encrypted with the caller's secret, which open mode
 // does not know.
-var errOpenMode = s3err.InvalidRequest.With("The store is in open mode: any access key may do everything, " +
-	"and users have no secrets. Turn on secure mode (ozone.security.enabled=true) to manage users.")
+var errOpenMode = &s3err.Error{Code: api.OpenMode, Status: http.StatusBadRequest,
+	Message: "The store is in open mode: any access key may do everything, and users have no secrets. " +
+		"Turn on secure mode (ozone.security.enabled=true) to manage users."}
 
 // codes maps IAM errors to MinIO's codes. NoSuchEntity depends on what is missing.
 var codes = map[string]string{

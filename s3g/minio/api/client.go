@@ -37,6 +37,9 @@ func (e *Error) Error() string { return e.Code + ": " + e.Message }
 // its sender has lost the right to it.
 const ImportIncomplete = "ImportIncomplete"
 
+// OpenMode is the code of an Error that MinIO does not have either: the store has no users to manage.
+const OpenMode = "OpenMode"
+
 // ErrNoAPI is the error if the store does not provide the API.
 var ErrNoAPI = errors.New("the store does not answer with MinIO's admin API")
 
