@@ -166,20 +166,3 @@ func writeDirectly(target string, fill func(io.Writer) error) error {
 	}
 	return errors.Join(fill(f), f.Close())
 }
-
-// DeleteKeys deletes the given keys and returns the first error.
-func DeleteKeys(ctx context.Context, c Cluster, ref client.BucketRef, doomed []client.DeleteKey) error {
-	if len(doomed) == 0 {
-		return nil
-	}
-	results, err := c.DeleteObjects(ctx, ref, doomed, "" /* expectedOwner */)
-	if err != nil {
-		return err
-	}
-	for _, r := range results {
-		if r.Err != nil {
-			return r.Err
-		}
-	}
-	return nil
-}
