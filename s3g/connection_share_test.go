@@ -7,7 +7,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/connlimit"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
@@ -20,7 +20,7 @@ func TestRequestOnAReplacedConnectionUsesNoneOfItsUsersShare(t *testing.T) {
 	g := &gateway{admission: frontend.NewAdmission(frontend.Config{Memory: 1 << 30, MaxConnections: 4})}
 	g.cfg.Secure = true
 	claim := func(isReplaced bool) error {
-		connections := daemon.NewConnections(1, nil)
+		connections := connlimit.NewConnections(1, nil)
 		conn, stranger := net.Pipe()
 		ctx := connections.Add(t.Context(), conn)
 		connections.Changed(conn, http.StateActive)

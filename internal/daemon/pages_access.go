@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/connlimit"
 	"github.com/mini-ozone/mini-ozone/internal/security/browser"
 )
 
@@ -35,7 +36,7 @@ func requireToken(pages http.Handler, access Access) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		proved := presentsToken(r, access.Token)
 		if proved {
-			PlaceOf(r.Context()).Protect()
+			connlimit.PlaceOf(r.Context()).Protect()
 		}
 		if proved || access.public(r.URL.Path) {
 			pages.ServeHTTP(w, r)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/connlimit"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/system/openfiles"
 )
@@ -23,7 +24,7 @@ const maxPageHeaderBytes = 4 << 10
 
 // pagesServer returns an HTTP server for debug pages, with limits for connections and timeouts.
 func pagesServer(h http.Handler) *http.Server {
-	connections := NewConnections(openfiles.Connections(maxPageConns, openfiles.Pages), nil)
+	connections := connlimit.NewConnections(openfiles.Connections(maxPageConns, openfiles.Pages), nil)
 	return &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: 10 * time.Second,

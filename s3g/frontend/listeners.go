@@ -17,7 +17,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/connlimit"
 	"github.com/mini-ozone/mini-ozone/internal/system/openfiles"
 )
 
@@ -26,9 +26,9 @@ type Server struct {
 	cfg          Config
 	log          zerolog.Logger
 	linger       *linger
-	connections  *daemon.Connections
-	http2        *daemon.Connections // those of the connections that speak HTTP/2
-	certificates certificates        // none without TLS
+	connections  *connlimit.Connections
+	http2        *connlimit.Connections // those of the connections that speak HTTP/2
+	certificates certificates           // none without TLS
 
 	plain, tls          *http.Server
 	httpAddr, httpsAddr string
@@ -41,12 +41,12 @@ type Server struct {
 // for one that is replaced.
 func Open(cfg Config, a *Admission, h http.Handler, shed func(isNew bool), log zerolog.Logger) (*Server, error) {
 	s := &Server{cfg: cfg, log: log, linger: a.linger}
-	s.connections = daemon.NewConnections(connectionLimit(cfg, log), func(c net.Conn, isNew bool) {
+	s.connections = connlimit.NewConnections(connectionLimit(cfg, log), func(c net.Conn, isNew bool) {
 		shed(isNew)
 		refuse(c)
 	})
 	// HTTP/2 connections also count against a limit of their own.
-	s.http2 = daemon.NewConnections(cfg.http2Connections(), func(_ net.Conn, isNew bool) { shed(isNew) })
+	s.http2 = connlimit.NewConnections(cfg.http2Connections(), func(_ net.Conn, isNew bool) { shed(isNew) })
 	h = startRequest(limitTrailers(h))
 	s.plain = s.httpServer(h)
 	s.tls = s.httpServer(h)
@@ -69,7 +69,7 @@ func (s *Server) addConn(ctx context.Context, c net.Conn) context.Context {
 		ctx = s.http2.Add(ctx, c)
 	}
 	ctx = s.connections.Add(ctx, c)
-	place := daemon.PlaceOf(ctx)
+	place := connlimit.PlaceOf(ctx)
 	switch c := c.(type) {
 	case *conn:
 		c.place = place

@@ -5,15 +5,15 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/connlimit"
 )
 
 // framing records which headers of a request give the length of its body. net/http removes
 // Content-Length from a request that also carries Transfer-Encoding, but a proxy in front of the
 // gateway may have used it, and take the rest of the body for another client's request.
 type framing struct {
-	place    *daemon.Place // is told what the request holds
-	withheld []byte        // see readFewLines; needs no lock, because reads do not overlap
+	place    *connlimit.Place // is told what the request holds
+	withheld []byte           // see readFewLines; needs no lock, because reads do not overlap
 
 	mu             sync.Mutex // net/http reads ahead while a handler runs
 	line           [len(transferEncoding)]byte

@@ -18,7 +18,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/connlimit"
 	"github.com/mini-ozone/mini-ozone/internal/system/tlsbatch"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
 )
@@ -166,12 +166,12 @@ func (pipeSocket) CloseWrite() error { return nil }
 
 func TestProgressInsideOneWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		set := daemon.NewConnections(2, nil)
+		set := connlimit.NewConnections(2, nil)
 		add := func() (context.Context, *conn, net.Conn) {
 			near, far := net.Pipe()
 			c := &conn{socket: pipeSocket{near}, stall: time.Minute}
 			ctx := set.Add(t.Context(), c)
-			c.place = daemon.PlaceOf(ctx)
+			c.place = connlimit.PlaceOf(ctx)
 			return ctx, c, far
 		}
 		download, server, client := add()

@@ -1,4 +1,5 @@
-package daemon
+// Package connlimit limits the connections to HTTP servers and their memory, so that strangers cannot lock users out.
+package connlimit
 
 import (
 	"cmp"
@@ -12,7 +13,7 @@ import (
 // Connections limits the number of connections to HTTP servers. Every connection is replaceable, except while it serves
 // a request that has proved who sends it (see Protect). One connection too many closes a replaceable one (see
 // leastNeeded). If all others are protected, the new one is closed. The memory that replaceable connections hold is
-// limited too; see connection_weight.go.
+// limited too; see weight.go.
 type Connections struct {
 	max         int
 	beforeClose func(conn net.Conn, isNew bool)

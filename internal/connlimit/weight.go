@@ -1,7 +1,7 @@
 // What a stranger sends can take many times the memory of a connection. So a replaceable connection has a weight: the
 // memory for its input, beyond that of an ordinary request. The weights of a set have a common limit.
 
-package daemon
+package connlimit
 
 import (
 	"net"
