@@ -155,7 +155,7 @@ func yieldFromRun(runs []run, index int, first, last uint64, yield func(storedPi
 		stored.blockLength = takeUvarint(&encoded)
 		stored.number = takeUvarint(&encoded) // which piece of its block this is, counted from 0
 
-		if i < len(run.Crcs) { // backups from release candidates have no CRCs
+		if i < len(run.Crcs) { // an old run has no CRCs
 			stored.crc = &run.Crcs[i]
 		}
 

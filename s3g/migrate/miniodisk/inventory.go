@@ -23,7 +23,7 @@ type Inventory struct {
 	// Fingerprint changes with any object, user or setting, but not when the folder is copied. Later releases compare
 	// it with a stored value, so it covers only MinIO's own bytes, and its formula must never change.
 	Fingerprint uint64 `json:"FingerprintOfFiles"`
-	// FormerFingerprint is all that build ef5dd9ae has stored. It also changes with our built-in policies.
+	// FormerFingerprint is all that an old inventory has. It also changes with our built-in policies.
 	FormerFingerprint uint64 `json:"Fingerprint"`
 }
 
