@@ -143,30 +143,41 @@ func (b *bucketImport) inspectSource(ctx context.Context) error {
 	return nil
 }
 
-// copiesObjects reports whether the source has objects. Otherwise it is an exported file with only settings.
-func (b *bucketImport) copiesObjects() bool { return b.source != nil }
-
 // prepareDestination creates the destination's bucket if it is missing, and gives it the source's versioning and object
 // lock. An import runs twice, first to copy and then to check. The checking pass only reports a missing bucket.
 func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
 	if b.existsAtDestination, err = b.to.Core.BucketExists(ctx, b.name); err != nil {
 		return err
 	}
-	if !b.existsAtDestination {
-		return b.handleMissingBucket(ctx)
-	}
-	if b.checking { // this pass changes nothing
+	switch {
+	case !b.existsAtDestination:
+		// fixOrReport also returns nil if it has not called create, or has saved create's error for the final report.
+		err := b.fixOrReport(ctx, b.difference(Missing), func() error { return b.create(ctx) })
+		if err != nil || !b.existsAtDestination {
+			return err
+		}
+	case b.checking: // this pass changes nothing
 		return nil
-	}
-	if b.OnlyNew {
+	case b.OnlyNew:
 		return ErrBucketExists
-	}
-	if b.Exclusive {
+	case b.Exclusive:
 		if err := b.finishKilledAttempt(ctx); err != nil {
 			return b.DestinationError(err) // the check would not notice what is left undone
 		}
 	}
-	return b.enableVersioningAndLock(ctx)
+
+	// Versioning and object lock precede the objects, because both the copies and the writes of clients depend on them.
+	if err := b.prepareVersioning(ctx); err != nil {
+		return err
+	}
+	lock, err := b.to.setting(ctx, b.name, "object-lock")
+	// An existing default retention would lock the copies too, so the code that writes them has to know about it.
+	b.destinationHasDefaultRetention = hasDefaultRetention(lock)
+	if err != nil || lock != nil || !b.sourceHasLock {
+		return err
+	}
+	// The nil arguments leave out the source's default retention, which is copied after the objects.
+	return b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil)
 }
 
 // finishKilledAttempt does what an import may have left undone if it was killed: it aborts the uploads, and completes
@@ -185,19 +196,6 @@ func (b *bucketImport) finishKilledAttempt(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// handleMissingBucket handles a bucket that the destination lacks. The import's copying pass creates the bucket with
-// the source's versioning and object lock. The checking pass, which follows, only reports it.
-func (b *bucketImport) handleMissingBucket(ctx context.Context) error {
-	if err := b.fixOrReport(ctx, b.difference(Missing), func() error { return b.create(ctx) }); err != nil {
-		return err
-	}
-	// fixOrReport also returns nil if it has not called create, or has saved create's error for the final report.
-	if wasCreated := b.existsAtDestination; !wasCreated {
-		return nil
-	}
-	return b.enableVersioningAndLock(ctx)
-}
-
 // create makes the bucket at the destination.
 func (b *bucketImport) create(ctx context.Context) error {
 	if err := b.to.Core.MakeBucket(ctx, b.name, minio.MakeBucketOptions{}); err != nil {
@@ -208,24 +206,12 @@ func (b *bucketImport) create(ctx context.Context) error {
 	return b.replaceDefaultBlock(ctx)
 }
 
-// enableVersioningAndLock turns on versioning and object lock at the destination, if the source's bucket
-// has them. This must precede the objects, because both the copies and the writes of clients depend on these settings.
-func (b *bucketImport) enableVersioningAndLock(ctx context.Context) error {
-	if err := b.prepareVersioning(ctx); err != nil {
-		return err
-	}
-	return b.prepareObjectLock(ctx)
-}
-
 // prepareVersioning gives the destination's bucket the source's versioning status. A status that the destination
 // already has is kept, unless an object lock requires versioning to be enabled.
 func (b *bucketImport) prepareVersioning(ctx context.Context) error {
 	destinationConfig, err := b.to.setting(ctx, b.name, "versioning")
-	if err != nil {
+	if err != nil || !b.sourceVersioned {
 		return err
-	}
-	if !b.sourceVersioned {
-		return nil
 	}
 
 	lockNeedsVersioning := b.sourceHasLock && s3client.VersioningStatus(destinationConfig) != minio.Enabled
@@ -241,22 +227,6 @@ func (b *bucketImport) prepareVersioning(ctx context.Context) error {
 	return nil
 }
 
-// prepareObjectLock enables object lock on the destination's bucket if the source's bucket has it.
-func (b *bucketImport) prepareObjectLock(ctx context.Context) error {
-	config, err := b.to.setting(ctx, b.name, "object-lock")
-	if err != nil {
-		return err
-	}
-	// An existing default retention would lock the copies too, so the code that writes them has to know about it.
-	b.destinationHasDefaultRetention = hasDefaultRetention(config)
-
-	if b.sourceHasLock && config == nil {
-		// The nil arguments leave out the source's default retention, which is copied after the objects.
-		return b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil)
-	}
-	return nil
-}
-
 func hasDefaultRetention(lock []byte) bool { return bytes.Contains(lock, []byte("<Rule>")) }
 
 // reconcile fixes or reports the differences between the two stores in one bucket. It runs after
@@ -268,8 +238,8 @@ func (b *bucketImport) reconcile(ctx context.Context) error {
 
 	// Copies would lose their version ids while versioning is suspended, so any suspension is lifted for this step.
 	err := b.withVersioningResumed(ctx, func() error {
-		// The bucket can still be missing, for example in a dry run.
-		if b.existsAtDestination && b.copiesObjects() {
+		// The bucket can still be missing, for example in a dry run. An exported file has only settings.
+		if b.existsAtDestination && b.source != nil {
 			return b.reconcileObjects(ctx)
 		}
 		return nil
@@ -308,7 +278,13 @@ func (b *bucketImport) reconcileObjects(ctx context.Context) error {
 	if err := b.compareListedKeys(ctx); err != nil || b.Keys == "" {
 		return err
 	}
-	return b.compareKeysInFile(ctx)
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(b.Threads)
+	err := b.eachKey(ctx, func(key string) {
+		const mustBeAtSource = true
+		g.Go(func() error { return b.lookUpAndReconcile(ctx, key, mustBeAtSource) })
+	})
+	return cmp.Or(g.Wait(), err)
 }
 
 // compareListedKeys compares all keys that either store lists, several at a time.
@@ -331,23 +307,11 @@ func (b *bucketImport) compareListedKeys(ctx context.Context) error {
 	return cmp.Or(g.Wait(), listErr)
 }
 
-// compareKeysInFile compares the keys in the operator's file b.Keys, several at a time.
-func (b *bucketImport) compareKeysInFile(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(b.Threads)
-	err := b.eachKey(ctx, func(key string) {
-		const mustBeAtSource = true
-		g.Go(func() error { return b.lookUpAndReconcile(ctx, key, mustBeAtSource) })
-	})
-	return cmp.Or(g.Wait(), err)
-}
-
 // lookUpAndReconcile asks both stores for the versions of one key, and fixes or reports the differences. If the
 // lookup fails, the key is reported as unchecked.
 func (b *bucketImport) lookUpAndReconcile(ctx context.Context, key string, mustBeAtSource bool) error {
 	atSource, atDestination, err := b.find(ctx, key)
-	missing := mustBeAtSource && atSource == nil
-	if err == nil && missing {
+	if err == nil && mustBeAtSource && atSource == nil {
 		err = errors.New("the source does not have this key")
 	}
 	if err != nil {
@@ -436,10 +400,8 @@ func (im *importer) handleExtraBuckets(ctx context.Context, namesAtSource []stri
 		// Treat the missing source as an empty bucket with versioning. Every version at the destination then counts as
 		// a difference, including older versions and delete markers.
 		extra := &bucketImport{importer: im, name: bucket.Name, goneFromSource: true, sourceVersioned: true}
-		if err := extra.handleNotAtSource(ctx); err != nil {
-			if fatal := extra.handleBucketFailure(ctx, err); fatal != nil {
-				return fatal
-			}
+		if fatal := extra.handleBucketFailure(ctx, extra.handleNotAtSource(ctx)); fatal != nil {
+			return fatal
 		}
 	}
 	return nil

@@ -34,18 +34,28 @@ type objectImport struct {
 // returns an error only if the whole import must stop.
 func (b *bucketImport) reconcileObject(ctx context.Context, key string, atSource, atDestination []version) error {
 	object := &objectImport{bucketImport: b, key: key, atSource: atSource, atDestination: atDestination}
-	wholeObject := version{} // for reports that are about no particular version
 	if object.reportIfInvalidKey() {
 		return nil
 	}
 
-	err := object.reconcileWithRetries(ctx)
-	b.countUncopied(atSource, object.copies) // the progress display moves on even after a failure
+	err := object.reconcile(ctx)
+	// Adding copies to existing versions can create new differences, so take a second look. A copy may land in the
+	// wrong order among versions with the same date, or the outdated copy may live on as an older version.
+	hasAddedCopies := err == nil && len(atDestination) > 0 && len(object.copies) > 0
+	if hasAddedCopies || errors.Is(err, errChanged) {
+		err = object.relistAndReconcile(ctx)
+	}
+	// The progress moves on even after a failure, by the versions that no transfer has counted. If the object changed
+	// during the import, more may have been copied than was listed.
+	if !b.isSecondPass() {
+		b.progress.Present.Add(int64(max(len(atSource)-len(object.copies), 0)))
+		b.progress.PresentBytes.Add(max(sizeOf(atSource)-sizeOf(object.copies), 0))
+	}
 	if err == nil {
 		err = object.reportLeftBehind(ctx)
 	}
 	if err != nil {
-		return b.reportOrStop(ctx, object.difference(Unchecked, wholeObject), err)
+		return b.reportOrStop(ctx, object.difference(Unchecked, version{}), err)
 	}
 	return nil
 }
@@ -57,37 +67,6 @@ func (o *objectImport) reportIfInvalidKey() (isInvalid bool) {
 	const reason = "its key has a control character, or another one that XML does not allow. Rename it at the source"
 	o.reportUnfixable(o.difference(Unsupported, version{}, reason))
 	return true
-}
-
-// countUncopied advances the progress display by those listed versions of a key that were not copied. The copied ones
-// have been counted during their transfer.
-func (im *importer) countUncopied(listed, copied []version) {
-	if im.isSecondPass() {
-		return // the first pass has counted this key
-	}
-	// If the object changed during the import, more may have been copied than was listed.
-	im.progress.Present.Add(int64(max(len(listed)-len(copied), 0)))
-	im.progress.PresentBytes.Add(max(sizeOf(listed)-sizeOf(copied), 0))
-}
-
-// reconcileWithRetries fixes or reports the differences of the object. It starts with the versions that have already
-// been listed, and lists them again if they are out of date.
-func (o *objectImport) reconcileWithRetries(ctx context.Context) error {
-	existedAtDestination := len(o.atDestination) > 0
-	err := o.reconcile(ctx)
-	if errors.Is(err, errChanged) { // somebody has written to the key since it was listed
-		return o.relistAndReconcile(ctx)
-	}
-	if err != nil {
-		return err
-	}
-
-	// Adding copies to existing versions can create new differences, so take a second look. A copy may land in the
-	// wrong order among versions with the same date, or the outdated copy may live on as an older version.
-	if existedAtDestination && len(o.copies) > 0 {
-		return o.relistAndReconcile(ctx)
-	}
-	return nil
 }
 
 // relistAndReconcile lists the object's versions in both stores again, and fixes or reports the differences. It starts

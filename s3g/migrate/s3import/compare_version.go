@@ -198,13 +198,10 @@ func (o *objectImport) storableRetention(original version) s3client.Retention {
 func (o *objectImport) applyUpdates(ctx context.Context, updates []func() error) error {
 	var firstErr error
 	for _, update := range updates {
-		if err := o.Retry(ctx, update); err != nil && firstErr == nil {
-			firstErr = err
-		}
+		firstErr = cmp.Or(firstErr, o.Retry(ctx, update))
 	}
-	if firstErr != nil {
-		return firstErr
+	if firstErr == nil {
+		o.progress.Updated.Add(1)
 	}
-	o.progress.Updated.Add(1)
-	return nil
+	return firstErr
 }

@@ -112,29 +112,12 @@ func (im *importer) fixOrReport(ctx context.Context, d Difference, fix func() er
 	if !fixable {
 		return nil // the final check will find the difference again, and report it
 	}
-	return im.applyFix(ctx, d, fix)
-}
-
-// reportUnfixable is fixOrReport for a difference without a fix.
-func (im *importer) reportUnfixable(d Difference) {
-	if im.checking {
-		d.Accepted = accepted(im.Accept, d)
-		im.reportUnfixed(d, false)
-	}
-}
-
-// applyFix calls fix to resolve the difference d. Most failures are only saved for the import's final report. It
-// returns an error if the import must stop, or errChanged if the object must be compared again.
-func (im *importer) applyFix(ctx context.Context, d Difference, fix func() error) error {
 	if err := fix(); err != nil {
-		im.recordFailure(d, s3client.Describe(err))
-		if fatal := im.FatalError(ctx, err); fatal != nil {
+		im.recordFailure(d, s3client.Describe(err)) // most failures are only saved for the final report
+		if fatal := im.FatalError(ctx, err); fatal != nil || !errors.Is(err, errChanged) {
 			return fatal
 		}
-		if errors.Is(err, errChanged) {
-			return err
-		}
-		return nil
+		return err
 	}
 
 	// Fixing something extra means deleting it. Tell the operator now, because the final check will see no trace of it.
@@ -143,6 +126,14 @@ func (im *importer) applyFix(ctx context.Context, d Difference, fix func() error
 		im.report(d)
 	}
 	return nil
+}
+
+// reportUnfixable is fixOrReport for a difference without a fix.
+func (im *importer) reportUnfixable(d Difference) {
+	if im.checking {
+		d.Accepted = accepted(im.Accept, d)
+		im.reportUnfixed(d, false)
+	}
 }
 
 // reportUnfixed reports a difference that the import's final check has found, and adds why it was not fixed, if that is
@@ -157,10 +148,7 @@ func (im *importer) reportUnfixed(d Difference, fixable bool) {
 // reportOrStop handles err, the result of comparing a subject such as a bucket or an object. Most failures affect only
 // that subject, which is then reported as Unchecked. It returns an error only if the whole import must stop.
 func (im *importer) reportOrStop(ctx context.Context, subject Difference, err error) error {
-	if err == nil {
-		return nil
-	}
-	if s3client.IsFatal(err) { // an inner step has decided to stop
+	if err == nil || s3client.IsFatal(err) { // an inner step may have decided to stop
 		return err
 	}
 	if fatal := im.FatalError(ctx, err); fatal != nil {

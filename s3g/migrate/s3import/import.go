@@ -219,10 +219,8 @@ func (im *importer) reconcileBuckets(ctx context.Context, names []string) error 
 	for _, name := range names {
 		bucket := &bucketImport{importer: im, name: name}
 		ready, err := bucket.prepareUnlessFork(ctx)
-		if err != nil {
-			if fatal := bucket.handleBucketFailure(ctx, err); fatal != nil {
-				return fatal
-			}
+		if fatal := bucket.handleBucketFailure(ctx, err); fatal != nil {
+			return fatal
 		}
 		if ready {
 			prepared = append(prepared, bucket)
@@ -231,10 +229,8 @@ func (im *importer) reconcileBuckets(ctx context.Context, names []string) error 
 
 	// Then go through their objects and remaining settings.
 	for _, bucket := range prepared {
-		if err := bucket.reconcile(ctx); err != nil {
-			if fatal := bucket.handleBucketFailure(ctx, err); fatal != nil {
-				return fatal
-			}
+		if fatal := bucket.handleBucketFailure(ctx, bucket.reconcile(ctx)); fatal != nil {
+			return fatal
 		}
 	}
 	return nil
@@ -243,28 +239,20 @@ func (im *importer) reconcileBuckets(ctx context.Context, names []string) error 
 // prepareUnlessFork prepares the destination's bucket, and reports whether the import can go on to its objects.
 func (b *bucketImport) prepareUnlessFork(ctx context.Context) (ready bool, _ error) {
 	b.bypassCopiedPolicy(ctx)
-	isFork, err := b.reportIfFork(ctx)
-	if err != nil {
+	if isFork, err := b.reportIfFork(ctx); isFork || err != nil {
 		return false, err
 	}
-	if isFork {
-		// A fork is a clone of another bucket, and its objects inherit the mark of imported copies. The import would
-		// mistake them for its own work, which it may replace or delete.
-		return false, nil
-	}
-	if err := b.prepare(ctx); err != nil {
-		return false, err
-	}
-	return true, nil
+	err := b.prepare(ctx)
+	return err == nil, err
 }
 
-// handleBucketFailure reports that the bucket could not be compared because of cause. It returns an error only if the
-// whole import must stop.
+// handleBucketFailure reports that the bucket could not be compared because of cause, unless that is nil. It returns
+// an error only if the whole import must stop.
 func (b *bucketImport) handleBucketFailure(ctx context.Context, cause error) error {
 	entry := b.difference(Unchecked)
 	// No request is sent for an invalid name. reportOrStop would take the lack of a response for an outage, and probe
 	// the stores again for each such bucket.
-	if invalid := s3utils.CheckValidBucketName(b.name); invalid != nil {
+	if cause != nil && s3utils.CheckValidBucketName(b.name) != nil {
 		entry.Reason = s3client.Describe(cause)
 		return b.fixOrReport(ctx, entry, nil /* no fix */)
 	}

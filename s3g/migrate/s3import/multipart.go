@@ -160,12 +160,20 @@ func (s *store) findParts(ctx context.Context, v version) (partLayout, error) {
 func (b *bucketImport) copyParts(ctx context.Context, job versionCopy, upload *s3client.Upload,
 	layout partLayout) error {
 	sizes := make([]int64, layout.count)
-	sendPart := func(ctx context.Context, index int, put func(s3client.Body) error) (err error) {
-		sizes[index], err = b.copyPart(ctx, job, layout, index, put)
-		return err
+	sendPart := func(ctx context.Context, index int, put func(s3client.Body) error) error {
+		return b.Transfer(ctx, func() error {
+			content, size, err := b.source.readPart(ctx, job.version, layout, index)
+			if err != nil {
+				return err
+			}
+			defer content.Close()
+			sizes[index] = size
+			return b.PutWithProgress(s3client.Body{Reader: content, Size: size}, put)
+		})
 	}
 	err := upload.PutParts(ctx, layout.count, b.Threads, sendPart)
-	if layout.byPartNumber() && missingPart(err) {
+	code := minio.ToErrorResponse(err).Code
+	if lacksPart := code == "InvalidPart" || code == "InvalidPartNumber"; lacksPart && layout.byPartNumber() {
 		// The original upload skipped some part numbers. Start again, and read ranges of bytes instead.
 		byRanges := guessPartLayout(job.Size, layout.count)
 		byRanges.opaqueETags = layout.opaqueETags
@@ -197,28 +205,6 @@ func (b *bucketImport) copyParts(ctx context.Context, job versionCopy, upload *s
 	// The part size was guessed, or the ETags are not MD5s. The mismatch proves nothing, so the copy stays unverified.
 	b.progress.Unchecked.Add(1)
 	return nil
-}
-
-// copyPart reads one part of a version from the source, passes it to put, and returns its size. b.Transfer repeats both
-// steps after a temporary error.
-func (b *bucketImport) copyPart(ctx context.Context, job versionCopy, layout partLayout, index int,
-	put func(s3client.Body) error) (size int64, err error) {
-	err = b.Transfer(ctx, func() error {
-		content, partSize, err := b.source.readPart(ctx, job.version, layout, index)
-		if err != nil {
-			return err
-		}
-		defer content.Close()
-		size = partSize
-		return b.PutWithProgress(s3client.Body{Reader: content, Size: size}, put)
-	})
-	return size, err
-}
-
-// missingPart reports whether err means that the object has no part with the requested number.
-func missingPart(err error) bool {
-	code := minio.ToErrorResponse(err).Code
-	return code == "InvalidPart" || code == "InvalidPartNumber"
 }
 
 // joinedETag returns the ETag of a multipart object: the MD5 of the MD5s of its parts, and their

@@ -26,20 +26,14 @@ type settings interface {
 // a difference.
 func (b *bucketImport) compareSettings(ctx context.Context, names []string) error {
 	for _, name := range names {
-		if name == "quota" && !b.sourceHasAdminAPI { // only MinIO's admin API has quotas
+		lacksQuotas := name == "quota" && !b.sourceHasAdminAPI // only MinIO's admin API has them
+		// MinIO has no public access blocks, and always ignores public ACLs. The import sets a block at the destination
+		// to get the same behavior, so comparing the two would show a false difference.
+		lacksBlocks := name == blockSetting && b.sourceIsMinIO
+		if lacksQuotas || lacksBlocks || slices.Contains(b.Except, name) {
 			continue
 		}
-
-		// MinIO lacks this setting, and always ignores public ACLs. The import sets a block at the destination to get
-		// the same behavior, so comparing the two would show a false difference.
-		if name == blockSetting && b.sourceIsMinIO {
-			continue
-		}
-		if slices.Contains(b.Except, name) {
-			continue
-		}
-		compareErr := b.compareSetting(ctx, name)
-		if err := b.reportOrStop(ctx, b.settingDifference(name), compareErr); err != nil {
+		if err := b.reportOrStop(ctx, b.settingDifference(name), b.compareSetting(ctx, name)); err != nil {
 			return err
 		}
 	}
@@ -185,7 +179,9 @@ func (b *bucketImport) usableSetting(ctx context.Context, name string) (doc []by
 	case "lifecycle":
 		return usableRules(doc)
 	case "policy":
-		if b.policyFollowsMinIORules() {
+		// A zip file that Mini Ozone has exported has a marker file beside each policy that follows AWS's rules.
+		files, isExport := b.settings.(exported)
+		if followsAWS := isExport && files.hasAWSPolicy(b.name); b.sourceIsMinIO && !followsAWS {
 			return usablePolicy(doc)
 		}
 	case "tagging":
@@ -225,16 +221,6 @@ func usableTags(doc []byte) (usable []byte, omitted []string, err error) {
 	return usable, omitted, err
 }
 
-// policyFollowsMinIORules reports whether the source's bucket policy is to be interpreted as MinIO does, rather than as
-// AWS does.
-func (b *bucketImport) policyFollowsMinIORules() bool {
-	// A zip file that Mini Ozone has exported has a marker file beside each policy that follows AWS's rules.
-	if files, isExport := b.settings.(exported); isExport && files.hasAWSPolicy(b.name) {
-		return false
-	}
-	return b.sourceIsMinIO
-}
-
 // versioningDocument is the inverse of s3client.VersioningStatus.
 func versioningDocument(status string) []byte {
 	if status == "" {
@@ -265,31 +251,19 @@ func normalizeSetting(name string, doc []byte) ([]byte, error) {
 	switch name {
 	case "policy": // JSON, which is compared as it is
 		return doc, nil
-	case "quota":
-		return normalizeQuota(doc)
+	case "quota": // versions of MinIO have different names for the size limit
+		var quota api.Quota
+		if err := json.Unmarshal(doc, &quota); err != nil || quota.Bytes() == 0 {
+			return nil, err
+		}
+		return api.NewQuota(quota.Bytes()).JSON(), nil
 	}
 
 	var root element
-	if err := xml.Unmarshal(doc, &root); err != nil {
+	if err := xml.Unmarshal(doc, &root); err != nil || setsNothing(name, &root) {
 		return nil, err
-	}
-	if setsNothing(name, &root) {
-		return nil, nil
 	}
 	return doc, nil
-}
-
-// normalizeQuota rewrites a quota document in one fixed form, because versions of MinIO have different names for the
-// size limit. It returns nil if there is no limit.
-func normalizeQuota(doc []byte) ([]byte, error) {
-	var quota api.Quota
-	if err := json.Unmarshal(doc, &quota); err != nil {
-		return nil, err
-	}
-	if quota.Bytes() == 0 {
-		return nil, nil
-	}
-	return api.NewQuota(quota.Bytes()).JSON(), nil
 }
 
 // setsNothing reports whether the XML that a store has returned for the named bucket setting means "not set".
@@ -311,36 +285,25 @@ func setsNothing(name string, root *element) bool {
 // set sets a configuration of a bucket, or removes it if doc is nil.
 func (s *store) set(ctx context.Context, bucket, name string, doc []byte) error {
 	if doc == nil {
-		return s.removeSetting(ctx, bucket, name)
+		switch name { // some settings have no DELETE, and get a document that turns them off
+		case "notification":
+			doc = []byte("<NotificationConfiguration/>")
+		case "logging":
+			doc = []byte("<BucketLoggingStatus/>")
+		case "versioning":
+			doc = versioningDocument(minio.Suspended)
+		case "quota":
+			doc = api.NewQuota(0).JSON()
+		case "object-lock":
+			return s3client.Refusal("an object lock cannot be turned off")
+		default:
+			_, err := s.Send(ctx, version{Bucket: bucket}.Request(http.MethodDelete, name))
+			return err
+		}
 	}
-	return s.putSetting(ctx, bucket, name, doc)
-}
-
-// removeSetting removes a configuration of a bucket. Some have no DELETE, and get a document that turns them off.
-func (s *store) removeSetting(ctx context.Context, bucket, name string) error {
-	switch name {
-	case "notification":
-		return s.putSetting(ctx, bucket, name, []byte("<NotificationConfiguration/>"))
-	case "logging":
-		return s.putSetting(ctx, bucket, name, []byte("<BucketLoggingStatus/>"))
-	case "versioning":
-		return s.putSetting(ctx, bucket, name, versioningDocument(minio.Suspended))
-	case "quota":
-		return s.putSetting(ctx, bucket, name, api.NewQuota(0).JSON())
-	case "object-lock":
-		return errLockStays
-	}
-	_, err := s.Send(ctx, request{Method: http.MethodDelete, Bucket: bucket, Query: url.Values{name: {""}}})
-	return err
-}
-
-// putSetting sends the document of a bucket's configuration to the store.
-func (s *store) putSetting(ctx context.Context, bucket, name string, doc []byte) error {
 	if name == "quota" { // only MinIO's admin API has quotas
 		_, err := s.admin.Send(ctx, http.MethodPut, "set-bucket-quota", url.Values{"bucket": {bucket}}, doc)
 		return err
 	}
 	return s.PutSetting(ctx, bucket, name, doc)
 }
-
-const errLockStays = s3client.Refusal("an object lock cannot be turned off")
