@@ -243,7 +243,13 @@ func (r *objectRestore) restoreObject(ctx context.Context, key string) error {
 func (r *objectRestore) describeOriginal(ctx context.Context, stored *client.Object) (original version, err error) {
 	name := version{Bucket: r.Bucket, Key: stored.Key}
 	if isSmallAndPlain(stored) {
-		original = name.DescribedBy(headersOf(stored))
+		h := s3client.StoredVersion(*stored).ImmutableHeaders // as a gateway would describe it
+		h.Set("Etag", stored.ETag)
+		h.Set("Content-Length", strconv.FormatInt(stored.Size, 10))
+		for _, sum := range stored.Checksums {
+			h.Set(payload.Header(sum.Algorithm), sum.Value)
+		}
+		original = name.DescribedBy(h)
 	} else {
 		err = r.Retry(ctx, func() error {
 			original, err = r.from.Head(ctx, name)
@@ -269,17 +275,6 @@ func (r *objectRestore) describeOriginal(ctx context.Context, stored *client.Obj
 func isSmallAndPlain(stored *client.Object) bool {
 	const largest = 256 << 10
 	return stored.Size <= largest && stored.Encryption == nil && stored.Parts.Len() == 0
-}
-
-// headersOf returns the headers with which a gateway would describe an object without encryption.
-func headersOf(stored *client.Object) http.Header {
-	h := s3client.StoredVersion(*stored).ImmutableHeaders
-	h.Set("Etag", stored.ETag)
-	h.Set("Content-Length", strconv.FormatInt(stored.Size, 10))
-	for _, sum := range stored.Checksums {
-		h.Set(payload.Header(sum.Algorithm), sum.Value)
-	}
-	return h
 }
 
 // errBackup is the cause of every failed read of the source.

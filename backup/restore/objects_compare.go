@@ -26,10 +26,10 @@ func (r *objectRestore) compareWithExisting(ctx context.Context, original versio
 	existing := version{Bucket: r.Into, Key: original.Key}
 	header, err := r.lookUp(ctx, existing)
 	if s3client.Status(err) == http.StatusNotFound {
-		if header.Get("X-Amz-Delete-Marker") == "true" && r.mayBeSuspended(ctx) {
-			return false, r.checkNoNullVersion(ctx, existing)
+		if header.Get("X-Amz-Delete-Marker") != "true" {
+			return false, nil
 		}
-		return false, nil
+		return false, r.checkNoNullVersion(ctx, existing)
 	}
 	if err != nil {
 		return false, err
@@ -64,18 +64,16 @@ func (r *objectRestore) lookUp(ctx context.Context, v version) (header http.Head
 	return header, err
 }
 
-// mayBeSuspended reports whether the versioning of the destination's bucket is suspended or unknown. It asks each time,
-// because the owner can suspend it during a restore.
-func (r *objectRestore) mayBeSuspended(ctx context.Context) bool {
-	versioning, err := r.to.Setting(ctx, r.Into, "versioning") // not every key may read this
-	return err != nil || s3client.VersioningStatus(versioning) == minio.Suspended
-}
-
 // checkNoNullVersion returns a conflict if a deleted object still has a version with the id "null". While versioning is
 // suspended, an upload replaces that version, although the key counts as free.
 func (r *objectRestore) checkNoNullVersion(ctx context.Context, deleted version) error {
+	// Ask each time, because the owner can suspend it during a restore. Not every key may read it.
+	versioning, err := r.to.Setting(ctx, r.Into, "versioning")
+	if err == nil && s3client.VersioningStatus(versioning) != minio.Suspended {
+		return nil
+	}
 	deleted.ID = "null"
-	_, err := r.lookUp(ctx, deleted)
+	_, err = r.lookUp(ctx, deleted)
 	switch status := s3client.Status(err); {
 	case err == nil:
 		return conflict(`versioning is suspended, so an upload would replace the older version "null"`)

@@ -16,15 +16,12 @@ type bucketOwner struct {
 	ownsUploads bool   // the objects that the restore uploads are known to belong to this owner
 }
 
-// ownerDocument is the part that the responses to GetBucketAcl and ListBuckets have in common.
-type ownerDocument struct {
-	Owner struct{ ID, DisplayName string }
-}
-
 // findOwner asks the destination who owns the bucket, and who owns the key. A key may lack the right to either
 // question, so errors only leave the answer unknown.
 func (r *objectRestore) findOwner(ctx context.Context) bucketOwner {
-	var ofBucket, ofKey ownerDocument
+	var ofBucket, ofKey struct {
+		Owner struct{ ID, DisplayName string }
+	}
 	if acl, err := r.to.Setting(ctx, r.Into, "acl"); err == nil {
 		_ = xml.Unmarshal(acl, &ofBucket)
 	}

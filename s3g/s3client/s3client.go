@@ -57,8 +57,8 @@ type Client struct {
 // New returns a client of the store at e. connections is how many idle connections it keeps.
 func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, error) {
 	u, err := url.Parse(e.URL)
-	hasHost := err == nil && u.Host != ""
-	if !hasHost || !isHTTP(u.Scheme) {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return nil, ozerr.New(ozerr.InvalidArgument, "the address of a store must be of the form http://host:port")
 	}
 	var transport http.RoundTripper = &http.Transport{
@@ -89,8 +89,6 @@ func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, e
 	return &Client{Endpoint: e, Core: core, HTTP: &http.Client{Transport: transport},
 		Guard: func() error { return nil }}, nil
 }
-
-func isHTTP(scheme string) bool { return scheme == "http" || scheme == "https" }
 
 // Close closes the idle connections.
 func (s *Client) Close() { s.HTTP.CloseIdleConnections() }

@@ -113,8 +113,8 @@ func (r *restoring) copyBucket(ctx context.Context, source *client.Client, sourc
 		return fmt.Errorf("%w in the restore point of %s", err, timeOf(point.Point))
 	}
 
-	// The import reads over plain HTTP on loopback, which many bucket policies deny. So take the policy off the source,
-	// and hand it to the import separately.
+	// The restore reads over plain HTTP on loopback, which many bucket policies deny. So take the policy off the
+	// source, and hand it over separately.
 	policy, err := detachPolicy(ctx, source, bucket)
 	if err != nil {
 		return err
@@ -132,7 +132,13 @@ func (r *restoring) copyBucket(ctx context.Context, source *client.Client, sourc
 	if r.onlyObjects {
 		return copyObjectsTo(destination)
 	}
-	copied, err := r.importBucket(ctx, sourceS3, destination, policy)
+
+	var progress s3import.Progress
+	bar := cli.NewProgress(r.Err, -1, "restoring")
+	stopUpdates := ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })
+	err = restore.Bucket(ctx, sourceS3, destination, r.bucket, policy, r.Err, &progress)
+	stopUpdates()
+	bar.Close()
 	if err != nil {
 		return err
 	}
@@ -141,7 +147,8 @@ func (r *restoring) copyBucket(ctx context.Context, source *client.Client, sourc
 		fmt.Fprintf(r.Err, "Note: the bucket also had the following, which this command does not restore:\n  %s\n",
 			strings.Join(left, "\n  "))
 	}
-	return r.Printf("Bucket %s has all versions of %s again; %d were copied.\n", r.bucket, timeOf(point.Point), copied)
+	return r.Printf("Bucket %s has all versions of %s again; %d were copied.\n", r.bucket, timeOf(point.Point),
+		progress.Copied.Load())
 }
 
 // detachPolicy removes the policy from a bucket, and returns that policy. It returns nil if the bucket has none.
@@ -239,20 +246,6 @@ func (r *restoring) settingsWith(values map[string]string) (*conf.Config, error)
 		}
 	}
 	return settings, nil
-}
-
-// importBucket copies r.bucket from the restored store at source into the user's running store, and gives the copy the
-// bucket policy. It returns the number of copied versions. It fails if the copy differs from the source afterwards.
-func (r *restoring) importBucket(ctx context.Context, source, destination s3client.Endpoint,
-	policy []byte) (copied int64, _ error) {
-	var progress s3import.Progress
-	bar := cli.NewProgress(r.Err, -1, "restoring")
-	defer bar.Close()
-	stopUpdates := ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })
-	defer stopUpdates()
-
-	err := restore.Bucket(ctx, source, destination, r.bucket, policy, r.Err, &progress)
-	return progress.Copied.Load(), err
 }
 
 // destination returns the S3 endpoint that --endpoint names, with the credentials from the environment. Without

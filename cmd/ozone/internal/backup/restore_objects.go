@@ -29,7 +29,7 @@ func (r *restoring) copyObjects(ctx context.Context, source *client.Client, sour
 	status := r.ShowStatus(func() string { return progress.Status(time.Since(start)) })
 	err := restore.Objects(ctx, restore.Selection{
 		From: sourceS3, To: destination, Metadata: source, Bucket: r.bucket, Prefix: r.prefix, Into: r.into,
-		DryRun: r.dryRun, Report: func(line string) { status.Println(line) },
+		DryRun: r.dryRun, Report: status.Println,
 	}, &progress)
 	status.Close()
 
@@ -41,11 +41,7 @@ func (r *restoring) copyObjects(ctx context.Context, source *client.Client, sour
 	if progress.Copied.Load()+progress.Present.Load() == 0 { // the error says everything
 		return err
 	}
-	return errors.Join(err, r.summarizeObjects(&progress, point))
-}
 
-// summarizeObjects prints how many objects have come back, or would in a dry run.
-func (r *restoring) summarizeObjects(progress *restore.Progress, point backup.Point) error {
 	verb := "Restored"
 	if r.dryRun {
 		verb = "Would restore"
@@ -56,5 +52,5 @@ func (r *restoring) summarizeObjects(progress *restore.Progress, point backup.Po
 	if present := int(progress.Present.Load()); present > 0 {
 		summary += fmt.Sprintf(" %s there already.", english.Plural(present, "object was", "objects were"))
 	}
-	return r.Printf("%s\n", summary)
+	return errors.Join(err, r.Printf("%s\n", summary))
 }
