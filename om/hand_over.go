@@ -47,15 +47,6 @@ func (s *Server) finishHandOver(ctx context.Context) error {
 	return nil
 }
 
-// awaitHandOver keeps a client's request waiting while objects may still have the owners of open mode.
-func (s *Server) awaitHandOver(ctx context.Context) error {
-	isPending, err := s.isHandOverPending()
-	if isPending {
-		_, err = s.leader(ctx)
-	}
-	return err
-}
-
 func (s *Server) isHandOverPending() (bool, error) {
 	if !s.cfg.Secure || s.handOver.isOver.Load() {
 		return false, nil

@@ -67,7 +67,7 @@ func TestMajorityGoesBack(t *testing.T) {
 		}
 
 		g.until("om1 has everything", func() bool { return g.knows("om1", "later-9") })
-		next, err := raftnode.Read(g.servers["om1"].node, func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })
+		next, err := g.servers["om1"].node.Read(func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })
 		if err != nil {
 			t.Error(err)
 		} else if next < raftnode.FirstTimedTerm {

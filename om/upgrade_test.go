@@ -76,3 +76,43 @@ func TestUpgradeToTheNextRelease(t *testing.T) {
 		}
 	})
 }
+
+// A group that nobody has finalized may be at a level that ignores premises. No client may be served at that level, and
+// the way back to the previous release must stay open.
+func TestNewLeaderRaisesAnOldLevelBeforeItServes(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.withoutDatanode()
+		g.start("om1", "om2", "om3")
+		for _, s := range g.servers {
+			s.building.Lock() // no om prepares itself to lead
+		}
+		var leader *Server
+		testenv.EventuallyWithin(t, patience, "a group at level 3", func() (any, bool) {
+			for _, leader = range g.servers {
+				old := ompb.New(&ompb.InitCluster{ClusterId: "CID-old", FeatureLevel: 3})
+				if !leader.isOpen() {
+					continue
+				}
+				if _, err := leader.node.Change(t.Context(), old); err == nil {
+					return nil, true
+				}
+			}
+			return nil, false
+		})
+
+		for _, req := range []*ompb.Request{ompb.New(&ompb.ListBuckets{}), ompb.New(&ompb.CreateVolume{Volume: "new"})} {
+			req.User = "u"
+			if _, err := leader.Submit(t.Context(), req); !errors.Is(err, ozerr.Timeout) {
+				t.Errorf("%T at level 3: got %v, want a timeout", req.Op, err)
+			}
+		}
+		for _, s := range g.servers {
+			s.building.Unlock()
+		}
+		resp, err := g.ask(ompb.New(&ompb.ListBuckets{}))
+		if err != nil || resp.FeatureLevel != 5 {
+			t.Errorf("got level %d and error %v, want level 5", resp.GetFeatureLevel(), err)
+		}
+	})
+}

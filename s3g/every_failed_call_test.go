@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/passwordkey"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/failcall"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -20,7 +21,7 @@ import (
 func TestEveryFailedCall(t *testing.T) {
 	testenv.Medium(t)
 	testenv.WithoutRace(t)
-	t.Setenv(cheapPasswords, "true")
+	t.Setenv(passwordkey.CheapInTests, "true")
 	for _, scene := range slices.Concat(pairScenes(), failureScenes()) {
 		if scene.hasLifecycle {
 			continue // the other scenes have the same requests

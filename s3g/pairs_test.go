@@ -29,6 +29,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+	"github.com/mini-ozone/mini-ozone/internal/security/passwordkey"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/failcall"
@@ -53,7 +54,7 @@ import (
 // responses and the final state must be those of one of the two orders.
 func TestEveryPair(t *testing.T) {
 	testenv.Medium(t)
-	t.Setenv(cheapPasswords, "true")
+	t.Setenv(passwordkey.CheapInTests, "true")
 	for _, scene := range pairScenes() {
 		t.Run(scene.name, func(t *testing.T) {
 			t.Parallel()
@@ -79,7 +80,7 @@ func TestEveryPair(t *testing.T) {
 }
 
 func TestEveryWriteHasASample(t *testing.T) {
-	t.Setenv(cheapPasswords, "true")
+	t.Setenv(passwordkey.CheapInTests, "true")
 	gateway, err := s3g.Handler(s3g.DefaultConfig(), nil, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
@@ -156,8 +157,6 @@ const (
 	pairPassword   = "password-of-all"
 	lifecycleRound = "a round of lifecycle"
 	anonymousUser  = "anonymous"
-	// cheapPasswords is passwordkey.CheapInTests, spelled out so that this test compiles in earlier builds too.
-	cheapPasswords = "MINI_OZONE_TEST_CHEAP_PASSWORDS"
 )
 
 func (s sample) request(t *testing.T, variables *strings.Replacer) *http.Request {

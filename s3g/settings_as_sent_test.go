@@ -172,8 +172,8 @@ func TestSettingsComeBackAsSent(t *testing.T) {
 	}
 }
 
-// build 1cb95526 stored neither the order of a lifecycle rule's tags, nor the names in the filter of a notification.
-func TestSettingsOfTheFirstRelease(t *testing.T) {
+// Stored rules may lack the order of a lifecycle rule's tags, and the names in the filter of a notification.
+func TestSettingsWithoutTheirSpelling(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Set("mini.om.notification.targets", "q=file:"+filepath.Join(t.TempDir(), "events")))
 	expect(t, "PUT", cluster.Endpoint()+"/bucket", "", 200, "")
 	for _, tc := range []struct {

@@ -177,7 +177,7 @@ func TestHangingFolder(t *testing.T) {
 	must(t, pipe.Close())
 }
 
-// A store that is told to back up to a backup in an older format must not begin its own there.
+// A store that is told to back up to a backup in format 1 must not begin its own there.
 func TestOlderBackupIsLeftAlone(t *testing.T) {
 	dir := t.TempDir()
 	const key = "\x08\x01\x12\x04salt\x1a\x06sealed" // format 1

@@ -14,7 +14,7 @@ import (
 )
 
 // TestServerUpgradesWithItsBackup upgrades each layout of "ozone server" under load. The store is then destroyed, and
-// restored from the backup that the earlier release has begun.
+// restored from the backup that the previous release has begun.
 func TestServerUpgradesWithItsBackup(t *testing.T) {
 	testenv.Long(t)
 	if *upgradeFrom == "" {

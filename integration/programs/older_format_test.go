@@ -17,7 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
-// olderFiles returns the files by which directories and backups of the build 23301cf4 are known, with their content.
+// olderFiles returns the files by which directories and backups of format 1 are known, with their content.
 func olderFiles() map[string]string {
 	files := map[string]string{
 		"om/om.id":            "om1\n",
@@ -58,7 +58,7 @@ func describeTree(t *testing.T, dir string) map[string]string {
 	return tree
 }
 
-// TestOlderDataAreRefusedUntouched: each program and command that gets a directory or a backup of an older build ends
+// TestOlderDataAreRefusedUntouched: each program and command that gets a directory or a backup in format 1 ends
 // with one line that gives the reason, and has not even created a lock file.
 func TestOlderDataAreRefusedUntouched(t *testing.T) {
 	testenv.Long(t)

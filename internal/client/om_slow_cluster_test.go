@@ -55,7 +55,7 @@ func TestRequestWaitsForRemoteOMsWhileTheirDisksWork(t *testing.T) {
 		"slow followers": {[]time.Duration{0, time.Hour, time.Hour}, 2 * time.Minute},
 		"hanging disk":   {[]time.Duration{0}, 15 * time.Second},
 		"disk stops":     {[]time.Duration{time.Minute}, 75 * time.Second},
-		"older release":  {[]time.Duration{-1}, 15 * time.Second},
+		"no progress":    {[]time.Duration{-1}, 15 * time.Second},
 	} {
 		simnet.Run(t, func(t *testing.T) {
 			network := simnet.New()

@@ -7,7 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// scriptedOM gives the responses that a test dictates, also those that only a damaged or an older om would give.
+// scriptedOM gives the responses that a test dictates, also those that only a damaged om would give.
 type scriptedOM func(*ompb.Request) (*ompb.Response, error)
 
 func (om scriptedOM) Submit(_ context.Context, req *ompb.Request) (*ompb.Response, error) {

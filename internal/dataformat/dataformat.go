@@ -1,5 +1,5 @@
-// Package dataformat names the format of directories, backups and connections, and recognises the format of the
-// unpublished builds before it. Their data are never converted, and never changed.
+// Package dataformat names the format of directories, backups and connections, and recognises format 1, whose data
+// are never converted, and never changed.
 package dataformat
 
 import (
@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// Version is the format of this build, and the first that a release has. Directories, backups and the first bytes
-	// of connections state it where older builds look, so these builds refuse them too.
+	// Version is the format of every release. Directories, backups and the first bytes of connections state it in the
+	// same place as format 1 does, so programs of that format refuse them too.
 	Version = 2
-	// Older is the format of the unpublished builds before the first release.
+	// Older is the format that no release has had.
 	Older = 1
 )
 

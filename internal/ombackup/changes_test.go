@@ -140,8 +140,7 @@ func TestNewBaseIsDue(t *testing.T) {
 	}
 }
 
-// TestOlderOMHasNoChanges: it ignores the term and answers with a base, which must not be taken for changes.
-func TestOlderOMHasNoChanges(t *testing.T) {
+func TestBaseIsNotTakenForChanges(t *testing.T) {
 	if _, _, err := Fetch(t.Context(), newFakeOM(t), &ompb.GetBackup{Have: 3, Term: 1}, t.TempDir(), nil); !errors.Is(err, ErrNeedsBase) {
 		t.Error(err)
 	}

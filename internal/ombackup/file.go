@@ -132,7 +132,7 @@ func Verify(path string) (Header, error) {
 	return h, nil
 }
 
-// damaged explains why a file cannot be read. A backup in an older format is not damaged, so it is never pruned.
+// damaged explains why a file cannot be read. A backup in format 1 is not damaged, so it is never pruned.
 func damaged(path string, err error) error {
 	if errors.Is(err, dataformat.ErrOlder) {
 		return fmt.Errorf("%s: %w", path, err)

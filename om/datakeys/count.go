@@ -104,7 +104,7 @@ func gatewaysWithout(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) (titles
 		return nil // gateways do not announce the keys that are in Vault
 	}
 	if key.KeyChecksum == "" {
-		return nil // the first release recorded no checksum, so the key cannot be compared with those of the gateways
+		return nil // a key that is stored without a checksum cannot be compared with those of the gateways
 	}
 
 	for _, gateway := range gateways {

@@ -67,7 +67,7 @@ func parseIDFile(content string) (id string, isValid bool) {
 	return strings.TrimSpace(idLine), true
 }
 
-// lockDir locks a node's directory, unless an older build has written it.
+// lockDir locks a node's directory, unless it has format 1.
 func lockDir(dir string) (*dirlock.Lock, error) {
 	if err := dataformat.CheckDir(dir); err != nil {
 		return nil, err

@@ -9,8 +9,8 @@ import (
 )
 
 // errRetired means that an entry cannot be applied, see ompb.Request.HasRetiredField. Nothing is damaged.
-var errRetired = errors.New(`the log has a step of "ozone admin revoke" that only build 5227628b can apply: ` +
-	"start or restore with that build, wait until the server has caught up, stop it normally, and upgrade again")
+var errRetired = errors.New(`the log has a step of "ozone admin revoke" that only version rc.2 can apply: ` +
+	"start or restore with that version, wait until the server has caught up, stop it normally, and upgrade again")
 
 // journalCheckedFile in the directory says that the table can be built again from the journal by this version.
 const journalCheckedFile = "journal-checked"

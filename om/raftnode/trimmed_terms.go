@@ -149,7 +149,7 @@ func (n *Node) spanFrom(startIndex, maxIndex uint64) (termSpan, error) {
 	return termSpan{Term: term, First: startIndex, Last: startIndex + uint64(lastOffset)}, readErrs
 }
 
-// snapshotOrigin follows the sender in the header of a snapshot. Earlier releases neither send nor read it.
+// snapshotOrigin follows the sender in the header of a snapshot.
 type snapshotOrigin struct {
 	Trimmed termSpans // with the rest of the log, up to the end of the snapshot
 	// Unconfirmed says that the leader has committed nothing since its start.

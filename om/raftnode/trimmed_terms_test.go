@@ -94,7 +94,7 @@ func TestSnapshotOfAnotherMajorityMakesANodeDiverge(t *testing.T) {
 	})
 }
 
-// forgetTerms makes a stopped node look as if a release candidate had trimmed its log.
+// forgetTerms makes a stopped node look as if its log had been trimmed without a record of the terms.
 func forgetTerms(t *testing.T, dir string) {
 	removed := false
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {

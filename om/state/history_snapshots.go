@@ -118,7 +118,7 @@ func (c *call) deleteSnapshot(bucket *ompb.BucketInfo, r *ompb.DeleteSnapshot) (
 // undo window, but at least a day. Deleting the snapshot again does not postpone the expiry.
 func (c *call) scheduleSnapshotDeletion(bucket *ompb.BucketInfo, snapshot *ompb.SnapshotInfo) (*ompb.Response, error) {
 	isFirstDeletion := snapshot.ExpiresNs == 0
-	if isFirstDeletion && c.recordsAuthors() { // a cluster records authors only once all its servers are upgraded
+	if isFirstDeletion && c.recordsAuthors() {
 		snapshot.DeletedBy = c.newAuthor()
 	}
 

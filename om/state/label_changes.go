@@ -60,7 +60,7 @@ func (c *call) addLabelChange(version *ompb.KeyInfo, before *ompb.Labels, onBeha
 	if c.isSentWithAdminKey() && len(version.LabelChanges) == 0 {
 		return
 	}
-	if !c.recordsAuthors() { // some servers may still run a release without these records
+	if !c.recordsAuthors() {
 		return
 	}
 

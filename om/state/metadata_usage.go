@@ -88,7 +88,7 @@ func (c *call) exemptMetadata(bucket *ompb.BucketInfo, change *edit) amount {
 	removesGrantsOrTags := c.reducesVersionAccess(change.old) // compares the old ACL and tags with those in c.req
 	if removesGrantsOrTags {
 		if FeatureLevel(c.tx) < ompb.RestrictionsExemptLevel {
-			return amount{} // earlier releases lacked this exemption, and their log entries must replay unchanged
+			return amount{} // entries from before this exemption must replay unchanged
 		}
 		return change.growth()
 	}

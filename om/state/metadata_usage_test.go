@@ -125,7 +125,7 @@ func TestNoQuotaRefusesFewerGrantsOrTags(t *testing.T) {
 	}
 	alice := &ompb.UsageScope{Scope: &ompb.UsageScope_User{User: "alice"}}
 	m.must(ompb.New(&ompb.SetQuota{Of: alice, Bytes: new(uint64(1))}))
-	m.wants(setACL(nil), ozerr.QuotaExceeded) // as in the logs of build 1cb95526
+	m.wants(setACL(nil), ozerr.QuotaExceeded) // as in the logs of level 2
 
 	m.must(ompb.New(&ompb.SetFeatureLevel{Level: ompb.RestrictionsExemptLevel}))
 	m.must(setACL(nil))

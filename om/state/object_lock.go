@@ -190,7 +190,7 @@ func (c *call) enforceLockChangeLimit(version *ompb.KeyInfo) error {
 		return nil
 	}
 
-	// Earlier releases drop nothing, and all servers must reach the same result.
+	// Entries of a lower level dropped nothing, and must replay with the same result.
 	if FeatureLevel(c.tx) >= ompb.LockExtensionLevel {
 		forgetExtension(version, user, accessKey)
 	}

@@ -16,8 +16,7 @@ import (
 const creation = "creation"
 
 // recordCreatingAccessKey records which access key has created a bucket, in case that key turns out to be stolen. The
-// record is stored like a change of a setting named "creation". There is none if no access key has signed the request,
-// or if the cluster has yet to finalize its upgrade from an earlier release.
+// record is stored like a change of a setting named "creation". There is none if no access key has signed the request.
 func (c *call) recordCreatingAccessKey(b *ompb.BucketInfo) {
 	if c.req.HasSigner() && c.recordsAuthors() {
 		by := c.newAuthor()
@@ -69,7 +68,7 @@ func (c *call) searchBucketItself(bucket *ompb.BucketInfo, suspects ompb.Suspect
 func (c *call) snapshotsDeletedBy(bucket *ompb.BucketInfo, suspects ompb.Suspects) (names []string) {
 	for _, snapshot := range Snapshots(c.tx, bucket.Id) {
 		isDeleted := snapshot.ExpiresNs != 0
-		authorIsUnknown := snapshot.DeletedBy == nil // earlier releases did not record it
+		authorIsUnknown := snapshot.DeletedBy == nil // it was deleted below ompb.AuthorsLevel
 		mayBeBySuspect := authorIsUnknown || suspects.Include(snapshot.DeletedBy)
 		if isDeleted && mayBeBySuspect {
 			names = append(names, snapshot.Name)

@@ -263,8 +263,8 @@ func TestDeletedBucketLeavesNoTarget(t *testing.T) {
 }
 
 // The second undo puts the null version back at its old place, instead of the null delete marker. That uncovers the
-// copy that the first undo has made, while a target of current objects has deleted the key. In the log of an earlier
-// build, and beside an om of an earlier release, that undo must still mark nothing.
+// copy that the first undo has made, while a target of current objects has deleted the key. Logged without
+// marks_uncovered, or below its level, that undo must still mark nothing.
 func TestUndoThatUncoversAVersionIsMarked(t *testing.T) {
 	for _, c := range []struct {
 		level       uint32

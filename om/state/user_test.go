@@ -28,7 +28,7 @@ func findUser(f *ompb.FindUser) *ompb.Request {
 }
 
 // Another mapping would hide stored addresses, and replay SetUser with another result. The sum is that of
-// unicode.ToLower in Go 1.26, with which the earlier builds were made.
+// unicode.ToLower in Go 1.26, with which addresses were first stored.
 func TestCaseOfAddressesDoesNotDependOnTheVersionOfGo(t *testing.T) {
 	const want = "bb868b1ec1901e0449c635eac141777a86fbf527e62cdb29e0b3496b11068f04"
 	mapping := sha256.New()

@@ -360,7 +360,7 @@ type Run struct {
 	// Three uvarints for each piece: its block's id minus that of the piece before it (or `first`), the length of the
 	// block, and the number of the piece within the block.
 	Pieces        []byte   `protobuf:"bytes,6,opt,name=pieces,proto3" json:"pieces,omitempty"`
-	Crcs          []uint32 `protobuf:"fixed32,7,rep,packed,name=crcs,proto3" json:"crcs,omitempty"` // for each piece, the CRC32C of its block; release candidates wrote none
+	Crcs          []uint32 `protobuf:"fixed32,7,rep,packed,name=crcs,proto3" json:"crcs,omitempty"` // for each piece, the CRC32C of its block; a stored run may have none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

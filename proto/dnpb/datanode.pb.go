@@ -1509,7 +1509,7 @@ type Disk struct {
 	Remaining uint64                 `protobuf:"varint,5,opt,name=remaining,proto3" json:"remaining,omitempty"`
 	// The device number of the file system. Disks of one machine with the same one share their space. 0: unknown.
 	Device uint64 `protobuf:"varint,7,opt,name=device,proto3" json:"device,omitempty"`
-	// The load of about the last ten seconds. Older releases send zeros.
+	// The load of about the last ten seconds.
 	BusyPercent   uint32 `protobuf:"varint,8,opt,name=busy_percent,json=busyPercent,proto3" json:"busy_percent,omitempty"` // the share of the time in which an operation was running
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

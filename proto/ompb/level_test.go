@@ -17,7 +17,7 @@ import (
 // the released levels, and a level that gained a field would have two meanings.
 const firstRelease = "testdata/first_release.txt"
 
-// TestLevels: a field of a logged request that the first release lacks must declare its level, or an om of the
+// TestLevels: a field of a logged request that is new must declare its level, or an om of the
 // previous release would ignore the field and compute another state.
 func TestLevels(t *testing.T) {
 	levels := map[string]uint32{}

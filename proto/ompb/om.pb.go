@@ -2604,7 +2604,7 @@ func (x *Operation) GetRepeatable() bool {
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *commonpb.Error        `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"` // unset: success
-	// Of the state from which a READ was answered; 0 for other requests, and from an om without feature level 4.
+	// Of the state from which a READ was answered; 0 for other requests.
 	FeatureLevel uint32 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	IamVersion   uint64 `protobuf:"varint,3,opt,name=iam_version,json=iamVersion,proto3" json:"iam_version,omitempty"`
 	// Types that are valid to be assigned to Result:
@@ -6183,7 +6183,7 @@ type LifecycleRule struct {
 	V1Prefix           bool                   `protobuf:"varint,13,opt,name=v1_prefix,json=v1Prefix,proto3" json:"v1_prefix,omitempty"`                        // the prefix is in the rule itself, not in a filter
 	FilterAnd          bool                   `protobuf:"varint,14,opt,name=filter_and,json=filterAnd,proto3" json:"filter_and,omitempty"`                     // the filter is written with And
 	HasFilterPrefix    bool                   `protobuf:"varint,17,opt,name=has_filter_prefix,json=hasFilterPrefix,proto3" json:"has_filter_prefix,omitempty"` // Filter has a Prefix, perhaps an empty one
-	// Only for GET, which returns the rule as it was sent. Rules of build 1cb95526 lack these fields.
+	// Only for GET, which returns the rule as it was sent. A stored rule may lack these fields.
 	TagOrder      []string `protobuf:"bytes,18,rep,name=tag_order,json=tagOrder,proto3" json:"tag_order,omitempty"`  // the keys of tags
 	NoFilter      bool     `protobuf:"varint,19,opt,name=no_filter,json=noFilter,proto3" json:"no_filter,omitempty"` // the rule has neither Prefix nor Filter
 	unknownFields protoimpl.UnknownFields
@@ -6392,7 +6392,7 @@ type NotificationTarget struct {
 	Prefix string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Suffix string                 `protobuf:"bytes,5,opt,name=suffix,proto3" json:"suffix,omitempty"`
 	Kind   string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"` // Queue, Topic, CloudFunction: the element it was configured with
-	// Only for GET: the names of the filter's rules, in the order and spelling that were sent. Build 1cb95526 stored none.
+	// Only for GET: the names of the filter's rules, in the order and spelling that were sent. A stored rule may have none.
 	FilterNames   []string `protobuf:"bytes,7,rep,name=filter_names,json=filterNames,proto3" json:"filter_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -19361,7 +19361,7 @@ type RestoreKeys struct {
 	// The undo may exceed quotas, and use the reserve of om's disk. An attacker may have filled both.
 	ByAdministrator bool `protobuf:"varint,470,opt,name=by_administrator,json=byAdministrator,proto3" json:"by_administrator,omitempty"`
 	// Tell the targets of replication if a restored version uncovers another one. Clients always set this field. It is
-	// unset in the logs of earlier builds, which must replay as they did. om ignores the field below level 5.
+	// unset in some logged requests, which must replay as they did. om ignores the field below level 5.
 	MarksUncovered bool `protobuf:"varint,471,opt,name=marks_uncovered,json=marksUncovered,proto3" json:"marks_uncovered,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -21668,7 +21668,7 @@ type ReleasedLocks struct {
 	Counts         []*ReleasedLocks_Count `protobuf:"bytes,1,rep,name=counts,proto3" json:"counts,omitempty"`
 	Next           []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                            // empty on the last page
 	DefaultRemains bool                   `protobuf:"varint,3,opt,name=default_remains,json=defaultRemains,proto3" json:"default_remains,omitempty"` // the default retention of the bucket is the work of that access key or user
-	UntilNs        int64                  `protobuf:"varint,4,opt,name=until_ns,json=untilNs,proto3" json:"until_ns,omitempty"`                      // as in the request; 0 from build 5227628b, which ignores the end
+	UntilNs        int64                  `protobuf:"varint,4,opt,name=until_ns,json=untilNs,proto3" json:"until_ns,omitempty"`                      // as in the request; the previous release demands it
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -22168,7 +22168,7 @@ type ListOpenings struct {
 	From          []byte                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`                                         // Openings.next of the previous page
 	Writers       []string               `protobuf:"bytes,5,rep,name=writers,proto3" json:"writers,omitempty"`                                   // the users of the suspects, because a version does not record the access key
 	SinceNs       int64                  `protobuf:"varint,6,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`                   // for writers
-	ComparesBytes bool                   `protobuf:"varint,7,opt,name=compares_bytes,json=comparesBytes,proto3" json:"compares_bytes,omitempty"` // unset in build 1cb95526, which would misread the response
+	ComparesBytes bool                   `protobuf:"varint,7,opt,name=compares_bytes,json=comparesBytes,proto3" json:"compares_bytes,omitempty"` // always set, because the previous release demands it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22263,7 +22263,7 @@ type Openings struct {
 	Next             []byte                 `protobuf:"bytes,8,opt,name=next,proto3" json:"next,omitempty"`                                          // empty on the last page
 	HasWrites        bool                   `protobuf:"varint,9,opt,name=has_writes,json=hasWrites,proto3" json:"has_writes,omitempty"`              // the suspects may have written or removed something
 	HasPublicAcl     bool                   `protobuf:"varint,10,opt,name=has_public_acl,json=hasPublicAcl,proto3" json:"has_public_acl,omitempty"`  // of the bucket or of a version
-	ComparesBytes    bool                   `protobuf:"varint,11,opt,name=compares_bytes,json=comparesBytes,proto3" json:"compares_bytes,omitempty"` // as in the request
+	ComparesBytes    bool                   `protobuf:"varint,11,opt,name=compares_bytes,json=comparesBytes,proto3" json:"compares_bytes,omitempty"` // always set, because the previous release demands it
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -23751,7 +23751,7 @@ var (
 	E_Operation = &file_ompb_om_proto_extTypes[0]
 	// The feature level that a field of a logged request needs. While oms of an older release
 	// may be in the group, requests with the field are refused. A field or a logged request that is
-	// added after the first release declares the level of the release that adds it, see level.go.
+	// added declares the level of the release that adds it, see level.go.
 	//
 	// optional uint32 level = 50001;
 	E_Level = &file_ompb_om_proto_extTypes[1]

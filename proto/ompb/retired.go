@@ -5,7 +5,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The fields with which "ozone admin revoke" of build 5227628b has reverted changes.
+// The fields with which "ozone admin revoke" of rc.2 has reverted changes.
 const (
 	closeOpeningsField = 1612 // of Request
 	revokedField       = 3    // of ChangeIAM

@@ -390,7 +390,7 @@ func filterElement(r *expiration.Rule) *s3xml.LifecycleFilter {
 		f.Prefix = &r.Prefix
 	}
 	keys := r.TagOrder
-	if len(keys) == 0 { // rules stored by build 1cb95526 do not record the order
+	if len(keys) == 0 { // a stored rule without TagOrder
 		keys = slices.Sorted(maps.Keys(r.Tags))
 	}
 	for _, k := range keys {

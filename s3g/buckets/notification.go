@@ -171,8 +171,8 @@ func notificationDocument(c *notification.Config) *s3xml.NotificationConfigurati
 func keyFilter(r *notification.Rule) (f s3xml.NotificationFilter) {
 	values := map[string]string{"prefix": r.Prefix, "suffix": r.Suffix}
 	names := r.FilterNames
-	// FilterNames has the client's spelling and order. Build 1cb95526 did not store them, so for its rules, the names
-	// that have a value are listed.
+	// FilterNames has the client's spelling and order. For a stored rule without it, the names that have a value are
+	// listed.
 	if len(names) == 0 {
 		names = slices.DeleteFunc([]string{"prefix", "suffix"}, func(name string) bool { return values[name] == "" })
 	}

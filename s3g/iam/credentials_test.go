@@ -147,7 +147,7 @@ func TestKeysOfADisabledUserAreInactive(t *testing.T) {
 	a.must("disable user/ann", annKeyIs+"Inactive") // revoking always works
 }
 
-// The release candidate stored the keys of root without a hash of the password.
+// Stored keys of root may lack the hash of the password.
 func TestOldKeysOfRootEndWithThePasswordToo(t *testing.T) {
 	t.Parallel()
 	a := newAccount(t)

@@ -183,7 +183,7 @@ func TestAdditionalKeysOfRootEndWithThePassword(t *testing.T) {
 		_, err := s.dir.Caller(t.Context(), key)
 		return err == nil
 	}
-	m.documents["user/admin"] = client.IAMDocument{ // as the release candidate has stored it
+	m.documents["user/admin"] = client.IAMDocument{ // as it was stored at feature level 1
 		Name: "user/admin", Content: []byte(`{"Name":"admin","Path":"/","ID":"A","OfRoot":true}`),
 		Keys: []client.AccessKey{{ID: "trusted"}, {ID: "thiefs"}},
 	}

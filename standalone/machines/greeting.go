@@ -22,7 +22,7 @@ import (
 type Greeting struct {
 	Host        string
 	Process     string   // random; tells two servers with the same Host apart
-	Topology    Topology `json:"Line"` // the name that earlier releases send and expect
+	Topology    Topology `json:"Line"` // the name that the previous release sends and expects
 	Credentials string   // a keyed hash of the root credentials
 	HTTPS       bool     // the machine has a certificate for S3
 

@@ -15,6 +15,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+var errLevelTooLow = ozerr.New(ozerr.Unavailable, "the cluster's feature level is below %d: "+
+	"run `ozone admin om finalize` with the program of the previous release", ompb.LowestServedLevel)
+
 // Submit sends req to the leader and returns its response. If the connection is lost, or the om is down, slow or not
 // the leader, Submit retries with back-off until ctx ends. A ctx without a deadline is limited to Options.Budget.
 //
@@ -38,6 +41,12 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 			c.leader.Store(target)
 			// A new client picks its cluster provisionally, and settles on it once it has served requests for a while.
 			c.finalizeClusterIfProven()
+			// The previous release still serves a group that nobody has finalized, and ignores premises there. Every
+			// decision begins with one of these reads, and so does the check of a gateway's health.
+			readsBuckets := req.GetGetBucket() != nil || req.GetGetKey() != nil || req.GetListBuckets() != nil
+			if readsBuckets && resp.FeatureLevel < ompb.LowestServedLevel {
+				return nil, errLevelTooLow
+			}
 			return resp, nil
 		}
 		if retry := policy.recordFailure(target, err); !retry {

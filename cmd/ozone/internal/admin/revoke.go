@@ -206,8 +206,8 @@ func (r *revocation) disableOnce(ctx context.Context, began time.Time) (foundMor
 
 // checkNoStepRefused returns an error if om has refused to disable a user or a role.
 //
-// Disabling adds a few bytes to the IAM document of the user or role, and build 1cb95526 let a thief fill a document up
-// to its size limit. So the error advises the operator to shrink the document.
+// Disabling adds a few bytes to the IAM document of the user or role, and a stored document may have no room left for
+// them. So the error advises the operator to shrink the document.
 func (r *revocation) checkNoStepRefused() error {
 	if len(r.refused) == 0 {
 		return nil

@@ -121,7 +121,7 @@ func TestOzoneFolderIsPrivate(t *testing.T) {
 	for _, exists := range []bool{false, true} {
 		s := &cli.Session{Home: t.TempDir(), Out: io.Discard, Err: io.Discard}
 		dir := filepath.Join(s.Home, ".ozone")
-		if exists { // as an earlier build has left it
+		if exists {
 			if err := os.MkdirAll(filepath.Join(dir, "local"), 0o750); err != nil {
 				t.Fatal(err)
 			}

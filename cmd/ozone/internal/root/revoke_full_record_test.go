@@ -62,7 +62,7 @@ func TestThiefWithAFullRecordCanBeRevoked(t *testing.T) {
 	a.wantLockedOut(last)
 }
 
-// Build 1cb95526 let a document grow to om's limit. Such a document must not protect the thief's other users.
+// A stored document may have grown to om's limit. Such a document must not protect the thief's other users.
 func TestRevokeGoesOnAfterARefusal(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
