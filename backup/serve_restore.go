@@ -278,7 +278,7 @@ func (s *Service) listen(ctx context.Context) (address string, stop func(), err 
 	}
 	server := rpc.NewServer(s.log)
 	server.Key = s.cfg.AdminKey
-	rpc.Bulk(server, "dn.Read",
+	server.Bulk("dn.Read",
 		func(ctx context.Context, req *dnpb.ReadRequest, _ []byte) (*dnpb.ReadResponse, rpc.Payload, error) {
 			resp, data, err := s.Read(ctx, req, nil)
 			return resp, rpc.Payload{Bytes: data}, err

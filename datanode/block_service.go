@@ -68,7 +68,7 @@ func (s *Server) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r
 
 // register makes the methods available over the network.
 func (s *Server) register(r *rpc.Server) {
-	rpc.Bulk(r, "dn.Write", func(
+	r.Bulk("dn.Write", func(
 		ctx context.Context, req *dnpb.WriteRequest, in []byte,
 	) (*dnpb.WriteResponse, rpc.Payload, error) {
 		if err := s.checkNode(req.GetNode()); err != nil {
@@ -78,11 +78,11 @@ func (s *Server) register(r *rpc.Server) {
 		failpoint.Hit("datanode/before-ack")
 		return &dnpb.WriteResponse{}, rpc.Payload{}, err
 	})
-	rpc.Bulk(r, "dn.Read", s.readRemote)
-	rpc.Unary(r, "dn.ListBlocks", s.ListBlocks)
-	rpc.Unary(r, "dn.ScrubBackup", s.scrubBackup)
-	rpc.Unary(r, "dn.Probe", s.probe)
-	rpc.Bulk(r, "dn.TestSpeed", s.testSpeedRemote)
+	r.Bulk("dn.Read", s.readRemote)
+	r.Unary("dn.ListBlocks", s.ListBlocks)
+	r.Unary("dn.ScrubBackup", s.scrubBackup)
+	r.Unary("dn.Probe", s.probe)
+	r.Bulk("dn.TestSpeed", s.testSpeedRemote)
 }
 
 // TestSpeed implements client.TestedBlocks.

@@ -132,7 +132,7 @@ func (s *Server) whenSafeToExpire(expire func(context.Context, *raftnode.Node) (
 		if !s.member.Clocks.Good() { // a wrong clock could delete things before their time
 			return false, tasks.ErrNotYet
 		}
-		if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil {
+		if paused, err := s.node.Read(state.Paused); paused || err != nil {
 			return false, err
 		}
 		return expire(ctx, s.node)
@@ -186,7 +186,7 @@ func (s *Server) deletionBacklog() time.Duration {
 	if leader == nil {
 		return 0
 	}
-	overdue, _ := raftnode.Read(s.node, func(tx *table.Txn) time.Duration { // 0 after an error
+	overdue, _ := s.node.Read(func(tx *table.Txn) time.Duration { // 0 after an error
 		for _, freed := range table.Deleted.Scan(tx, nil, nil) { // oldest first
 			if state.UseOf(tx, freed.Id).InUse() {
 				continue // such a block is never deleted, and the status reports it separately

@@ -14,7 +14,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -68,7 +67,7 @@ func (s *Server) answerBackupState(ctx context.Context, leader *leaderState,
 		state.KeyTrial = leader.keyTrials.Poll(req.KeyTrial, leader.gateways.Running(ctx, leader.since))
 	}
 	if req.DataKeysFrom != nil { // the next page of the list of wrapped data keys
-		state.DataKeys, err = raftnode.Read(s.node, func(tx *table.Txn) *ompb.DataKeyPage {
+		state.DataKeys, err = s.node.Read(func(tx *table.Txn) *ompb.DataKeyPage {
 			return datakeys.Page(tx, req.DataKeysFrom)
 		})
 	}

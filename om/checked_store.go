@@ -9,7 +9,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -83,7 +82,7 @@ func (c *checkedStore) ScrubOM(ctx context.Context, id string) ([]*ompb.Finding,
 
 // BackupKeepers returns the datanodes that om has chosen to keep backups of its metadata.
 func (c *checkedStore) BackupKeepers() ([]*commonpb.Node, error) {
-	ids, err := raftnode.Read(c.server.node, c.server.backupKeepers)
+	ids, err := c.server.node.Read(c.server.backupKeepers)
 	return c.registeredNodes(ids), err
 }
 
@@ -144,7 +143,7 @@ func (c *checkedStore) IsCompleting(container uint64) bool {
 // A container that is opened while datanodes are down may get fewer replicas than wanted. Once enough datanodes are
 // healthy again, om closes the container, waits for the writers to finish their blocks, and then copies it.
 func (c *checkedStore) getsReplicasOnceClosed(id uint64) bool {
-	info, err := raftnode.Read(c.server.node, func(tx *table.Txn) *ompb.ContainerInfo {
+	info, err := c.server.node.Read(func(tx *table.Txn) *ompb.ContainerInfo {
 		return state.Container(tx, id)
 	})
 	if err != nil || info == nil {

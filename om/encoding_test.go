@@ -212,7 +212,7 @@ func (n *fakeNode) answerProbes() *atomic.Int64 {
 	}
 	server := rpc.NewServer(zerolog.Nop())
 	server.Key = n.s.adminKey
-	rpc.Unary(server, "dn.Probe", func(context.Context, *dnpb.ProbeRequest) (*dnpb.ProbeResponse, error) {
+	server.Unary("dn.Probe", func(context.Context, *dnpb.ProbeRequest) (*dnpb.ProbeResponse, error) {
 		probes.Add(1)
 		return &dnpb.ProbeResponse{}, nil
 	})

@@ -16,7 +16,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/statfs"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/membership"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -330,7 +329,7 @@ func addsMetadata(req *ompb.Request) bool {
 
 // takesRightsAway reports whether a request revokes access rights. It returns false if the tables cannot be read.
 func (s *Server) takesRightsAway(req *ompb.Request) bool {
-	takes, err := raftnode.Read(s.node, func(tx *table.Txn) bool { return state.TakesRightsAway(tx, req) })
+	takes, err := s.node.Read(func(tx *table.Txn) bool { return state.TakesRightsAway(tx, req) })
 	return err == nil && takes
 }
 
@@ -353,7 +352,7 @@ func (s *Server) checkSpaceForFork(fork *ompb.ForkBucket) error {
 		return nil
 	}
 	// Earlier forks of the bucket may still be copying, so the estimate includes their rows too.
-	rowsToCopy, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.RowsOfForks(tx, fork.Source) })
+	rowsToCopy, err := s.node.Read(func(tx *table.Txn) uint64 { return state.RowsOfForks(tx, fork.Source) })
 	if err != nil {
 		return err
 	}

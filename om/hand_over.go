@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -51,7 +50,7 @@ func (s *Server) isHandOverPending() (bool, error) {
 	if !s.cfg.Secure || s.handOver.isOver.Load() {
 		return false, nil
 	}
-	isOver, err := raftnode.Read(s.node, state.HasRunSecurely)
+	isOver, err := s.node.Read(state.HasRunSecurely)
 	if isOver {
 		s.handOver.isOver.Store(true)
 	}

@@ -276,7 +276,7 @@ func (s *Server) followerHeartbeat(hb *dnpb.Heartbeat, own raftnode.Identity) (*
 }
 
 func (s *Server) isRegistered(node string) (bool, error) {
-	return raftnode.Read(s.node, func(tx *table.Txn) bool { return table.Nodes.Has(tx, []byte(node)) })
+	return s.node.Read(func(tx *table.Txn) bool { return table.Nodes.Has(tx, []byte(node)) })
 }
 
 // registerDatanode records the sender of a heartbeat in the metadata, and then in the leader's memory.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/leases"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -29,7 +28,7 @@ func (s *Server) leaseJob(ctx context.Context, leader *leaderState, req *ompb.Le
 		return nil, err
 	}
 	// A store that was restored from a backup runs no jobs until an operator resumes it.
-	if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil {
+	if paused, err := s.node.Read(state.Paused); paused || err != nil {
 		return &ompb.Response{}, err
 	}
 
@@ -58,7 +57,7 @@ func (s *Server) expectContinuousBackup(ctx context.Context) {
 // backupNeeds returns what the store expects of its backup, for example that a continuous backup is running. It returns
 // nil if no expectations have been recorded.
 func (s *Server) backupNeeds() *ompb.BackupNeeds {
-	needs, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.BackupNeeds { // fails only during shutdown
+	needs, _ := s.node.Read(func(tx *table.Txn) *ompb.BackupNeeds { // fails only during shutdown
 		if state.Paused(tx) {
 			return nil // a restored store runs no jobs until an operator resumes it, so no backup can be expected
 		}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/datakeys"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -44,7 +43,7 @@ func (s *Server) keyNotes(leader *leaderState) (notes []*ompb.Note) {
 
 // lastKnownKeyUsage returns what is known about the objects that need each encryption key, without counting them again.
 func (s *Server) lastKnownKeyUsage(leader *leaderState) datakeys.Count {
-	usage, _ := raftnode.Read(s.node, func(tx *table.Txn) datakeys.Count { // fails only during shutdown
+	usage, _ := s.node.Read(func(tx *table.Txn) datakeys.Count { // fails only during shutdown
 		runningGateways := leader.gateways.Heard() // they announce which keys encrypt new objects
 		return leader.keyUses.Last(tx, runningGateways)
 	})

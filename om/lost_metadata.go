@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -52,7 +51,7 @@ func (s *Server) checkMetadataNotLost() error {
 	}
 	// A few misconfigured datanodes must not stop a real cluster. So the cluster counts as unused only if those
 	// datanodes outnumber its own.
-	isUnused, err := raftnode.Read(s.node, func(tx *table.Txn) bool { return looksUnused(tx, nodesOfOtherClusters) })
+	isUnused, err := s.node.Read(func(tx *table.Txn) bool { return looksUnused(tx, nodesOfOtherClusters) })
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func (s *Server) pruneResults(ctx context.Context, node *raftnode.Node) (more bo
 	cutoffNs := idleCutoff(termStart, earliestNow, s.cfg.ResultsKept).UnixNano()
 
 	// Look first, so that an idle store writes nothing to the raft log.
-	hasExpired, err := raftnode.Read(node, func(tx *table.Txn) bool { return state.HasResultsBefore(tx, cutoffNs) })
+	hasExpired, err := node.Read(func(tx *table.Txn) bool { return state.HasResultsBefore(tx, cutoffNs) })
 	if err != nil || !hasExpired {
 		return hasExpired, err
 	}

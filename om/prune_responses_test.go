@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -45,7 +44,7 @@ func TestCleaningRemovesEverything(t *testing.T) {
 	s = openServer(t, cfg)
 	defer closeServer(t, s)
 	until(t, nil, "no session and no upload is left", func() bool {
-		left, err := raftnode.Read(s.node, func(tx *table.Txn) bool {
+		left, err := s.node.Read(func(tx *table.Txn) bool {
 			uploads := state.Read(tx, ompb.New(&ompb.ListUploads{Ref: ref})).GetUploads().GetUploads()
 			return len(uploads) > 0 || state.HasResultsBefore(tx, time.Now().UnixNano())
 		})

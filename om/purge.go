@@ -3,7 +3,6 @@ package om
 import (
 	"context"
 
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -12,7 +11,7 @@ import (
 // purgeHistory commits one page of a purge, and reports how many of its versions may have bytes that remain in other
 // objects. The state machine looks only at the first block of each version, but a ranged copy can share any block.
 func (s *Server) purgeHistory(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
-	candidates, err := raftnode.Read(s.node, func(tx *table.Txn) []state.PurgeCandidate {
+	candidates, err := s.node.Read(func(tx *table.Txn) []state.PurgeCandidate {
 		return state.PurgeCandidates(tx, req.GetPurgeHistory())
 	})
 	if err != nil {

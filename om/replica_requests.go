@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -32,7 +31,7 @@ func (s *Server) answerReplication(ctx context.Context, leader *leaderState,
 
 // closeNow begins to close a container at the request of an administrator.
 func (s *Server) closeNow(ctx context.Context, t *leaderState, id uint64) error {
-	info, err := raftnode.Read(s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
+	info, err := s.node.Read(func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
 	switch {
 	case err != nil:
 		return err
@@ -70,7 +69,7 @@ func (s *Server) ensureNotOpen(ctx context.Context, leader *leaderState, id uint
 		return err
 	}
 	// That call returns at once if another request has begun the closing, so only the table shows the outcome.
-	info, err := raftnode.Read(s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
+	info, err := s.node.Read(func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -88,7 +87,7 @@ func jobOf(t *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus
 // withReplications replaces the gateways' reports on bucket replication with figures from the tables, which
 // are correct even while no gateway runs. If sending is stuck, the reports still supply the reason and the start time.
 func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobStatus) {
-	resp, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.Response { // fails only during shutdown
+	resp, _ := s.node.Read(func(tx *table.Txn) *ompb.Response { // fails only during shutdown
 		return state.Read(tx, ompb.New(&ompb.ListTargets{}))
 	})
 	for _, j := range reports {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -26,7 +25,7 @@ type restoredStore struct {
 // lookUpRestore looks up whether this store was restored from a backup, and what has happened to it since. The
 // result's RestoreInfo is nil if the store was never restored, or if the tables cannot be read.
 func (s *Server) lookUpRestore() restoredStore {
-	restored, _ := raftnode.Read(s.node, func(tx *table.Txn) restoredStore {
+	restored, _ := s.node.Read(func(tx *table.Txn) restoredStore {
 		info := table.Restore.Get(tx, nil)
 		// A restore registers the backup itself as a pseudo datanode, which does not count here.
 		return restoredStore{RestoreInfo: info, hasNoDatanodesYet: !hasRealDatanode(tx) && info != nil}

@@ -33,7 +33,7 @@ func (g *group) knows(id, volume string) bool {
 	if !s.isOpen() {
 		return false
 	}
-	found, err := raftnode.Read(s.node, func(tx *table.Txn) bool { return table.Volumes.Has(tx, []byte(volume)) })
+	found, err := s.node.Read(func(tx *table.Txn) bool { return table.Volumes.Has(tx, []byte(volume)) })
 	return err == nil && found
 }
 

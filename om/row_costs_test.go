@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/tasks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -47,7 +46,7 @@ func countRowsRead(t *testing.T, buckets int) (passes, pages map[string]uint64) 
 		}
 	})
 	total := func() uint64 {
-		rows, err := raftnode.Read(o.node, (*table.Txn).RowsReadByAll)
+		rows, err := o.node.Read((*table.Txn).RowsReadByAll)
 		if err != nil {
 			t.Fatal(err)
 		}

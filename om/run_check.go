@@ -13,7 +13,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/tasks"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -151,7 +150,7 @@ func (t *leaderState) estimateStoreCreation() time.Time {
 }
 
 func (s *Server) checkRecord() (*ompb.CheckRecord, error) {
-	return raftnode.Read(s.node, func(tx *table.Txn) *ompb.CheckRecord { return table.Check.Get(tx, nil) })
+	return s.node.Read(func(tx *table.Txn) *ompb.CheckRecord { return table.Check.Get(tx, nil) })
 }
 
 // runCheck runs one check, and records its result. step is called regularly with the progress, between 0 and 1, and can

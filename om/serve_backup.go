@@ -90,7 +90,7 @@ func (s *Server) incrementalBackup(req *ompb.GetBackup) (*ompb.BackupPart, error
 
 	// A disaster recovery gives the metadata a new identity, and a backup cannot be continued across it. Read the
 	// identity after the changes, so that a recovery among these very changes is noticed too.
-	header, err := raftnode.Read(s.node, s.backupHeader)
+	header, err := s.node.Read(s.backupHeader)
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func (m *clusterMember) exchangeGreetings(ctx context.Context, onDisks disks.Fin
 	m.publishGreeting(onDisks, nil)
 	m.c.serve(listener, m.AdminKey, func(server *rpc.Server) {
 		m.greeter.Register(server)
-		rpc.Unary(server, "om.Submit", m.submit)
+		server.Unary("om.Submit", m.submit)
 	})
 
 	return m.greeter.Meet(ctx, m.logWaiting)

@@ -164,7 +164,7 @@ func (s *severalDisks) startOM(ctx context.Context) error {
 	}
 
 	s.connectToOM(listener.Addr().String(), adminKey) // comes first, because s.Submit uses these connections
-	c.serve(listener, adminKey, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })
+	c.serve(listener, adminKey, func(server *rpc.Server) { server.Unary("om.Submit", s.Submit) })
 	return nil
 }
 

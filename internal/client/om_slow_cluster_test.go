@@ -22,14 +22,14 @@ import (
 // is negative, the om does not tell.
 func startSlowOM(t *testing.T, network *simnet.Network, name string, works time.Duration) string {
 	s, began := rpc.NewServer(zerolog.Nop()), time.Now()
-	rpc.Unary(s, "om.Submit", func(ctx context.Context, r *ompb.Request) (*ompb.Response, error) {
+	s.Unary("om.Submit", func(ctx context.Context, r *ompb.Request) (*ompb.Response, error) {
 		if r.GetGetGroup() == nil && !ticks.Sleep(ctx, 2*time.Minute) {
 			return nil, ozerr.Ended(ctx, "waiting for the log")
 		}
 		return &ompb.Response{Result: &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: "CID-1"}}}, nil
 	})
 	if works >= 0 {
-		rpc.Unary(s, "om.SlowProgress", func(context.Context, *emptypb.Empty) (*durationpb.Duration, error) {
+		s.Unary("om.SlowProgress", func(context.Context, *emptypb.Empty) (*durationpb.Duration, error) {
 			return durationpb.New(max(0, time.Since(began)-works)), nil
 		})
 	}

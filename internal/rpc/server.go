@@ -90,32 +90,26 @@ func (p Payload) release() {
 	}
 }
 
+// pointerTo is the pointer to a message M, with which a handler can allocate one.
+type pointerTo[M any] interface {
+	*M
+	proto.Message
+}
+
 // Unary registers f for calls of method without payload.
-// Q and P are the messages of the request and the response, and PQ and PP the pointers to them.
-func Unary[Q, P any, PQ interface {
-	*Q
-	proto.Message
-}, PP interface {
-	*P
-	proto.Message
-}](s *Server, method string, f func(context.Context, PQ) (PP, error)) {
-	Bulk(s, method, func(ctx context.Context, req PQ, _ []byte) (PP, Payload, error) {
+func (s *Server) Unary[M any, Req pointerTo[M], Resp proto.Message](method string,
+	f func(context.Context, Req) (Resp, error)) {
+	s.Bulk(method, func(ctx context.Context, req Req, _ []byte) (Resp, Payload, error) {
 		resp, err := f(ctx, req)
 		return resp, Payload{}, err
 	})
 }
 
 // Bulk registers f for calls of method with payload; in is valid until f returns.
-// Q and P are the messages of the request and the response, and PQ and PP the pointers to them.
-func Bulk[Q, P any, PQ interface {
-	*Q
-	proto.Message
-}, PP interface {
-	*P
-	proto.Message
-}](s *Server, method string, f func(ctx context.Context, req PQ, in []byte) (PP, Payload, error)) {
+func (s *Server) Bulk[M any, Req pointerTo[M], Resp proto.Message](method string,
+	f func(ctx context.Context, req Req, in []byte) (Resp, Payload, error)) {
 	s.methods[method] = func(ctx context.Context, message, in []byte) (proto.Message, Payload, error) {
-		req := PQ(new(Q))
+		req := Req(new(M))
 		if err := proto.Unmarshal(message, req); err != nil {
 			return nil, Payload{}, ozerr.Wrap(ozerr.InvalidRequest, err, "decode request")
 		}

@@ -39,7 +39,7 @@ func (k *TokenKeys) Valid() ([]*dnpb.TokenKey, error) {
 	if k == nil {
 		return nil, nil
 	}
-	rows, err := raftnode.Read(k.node, state.TokenKeys)
+	rows, err := k.node.Read(state.TokenKeys)
 	_, keys := k.usable(rows)
 	return keys, err
 }
@@ -47,7 +47,7 @@ func (k *TokenKeys) Valid() ([]*dnpb.TokenKey, error) {
 // renew returns the usable token keys, oldest first. If the newest one is too old, it adds another. Both lists have the
 // same keys: sealed as in the metadata, and decrypted.
 func (k *TokenKeys) renew(ctx context.Context, now time.Time) ([]*ompb.SealedTokenKey, []*dnpb.TokenKey, error) {
-	rows, err := raftnode.Read(k.node, state.TokenKeys)
+	rows, err := k.node.Read(state.TokenKeys)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -17,7 +17,7 @@ const maxDropped = 100 * state.MaxForget
 // TrimBacklog drops the oldest events of each target that has more than Config.Backlog of
 // them, so that a target that is down or no longer configured cannot fill om's disk.
 func (d *Dispatcher) TrimBacklog(ctx context.Context, node *raftnode.Node) error {
-	targets, err := raftnode.Read(node, state.EventTargets)
+	targets, err := node.Read(state.EventTargets)
 	if err != nil {
 		return err
 	}

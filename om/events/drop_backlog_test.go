@@ -28,7 +28,7 @@ func (o bareOM) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 	if req.Operation().GetKind() == ompb.Operation_CHANGE {
 		return o.node.Change(ctx, req)
 	}
-	return raftnode.Read(o.node, func(tx *table.Txn) *ompb.Response { return state.Read(tx, req) })
+	return o.node.Read(func(tx *table.Txn) *ompb.Response { return state.Read(tx, req) })
 }
 
 // Only the oldest events beyond the limit are dropped, also those of a target that is no longer configured. Each loss
@@ -77,7 +77,7 @@ func TestOnlyTheExcessOfABacklogIsDropped(t *testing.T) {
 }
 
 func waitingKeys(t *testing.T, node *raftnode.Node, target string) []string {
-	keys, err := raftnode.Read(node, func(tx *table.Txn) (keys []string) {
+	keys, err := node.Read(func(tx *table.Txn) (keys []string) {
 		for _, event := range state.Events(tx, target, 0, 0) {
 			keys = append(keys, event.Key)
 		}

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/truetime"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -40,7 +39,7 @@ func TestOnlyTheForkItselfIsDeleted(t *testing.T) {
 	id := r.read(ompb.New(&ompb.GetBucket{Ref: ref("one")})).GetBucket().Id
 	next := func(id uint64) *ompb.Request {
 		b := bucket{BucketHistory: &ompb.BucketHistory{Volume: "vol", Bucket: "one"}, id: id}
-		req, err := raftnode.Read(r.node, func(tx *table.Txn) *ompb.Request { return nextDeletion(tx, b) })
+		req, err := r.node.Read(func(tx *table.Txn) *ompb.Request { return nextDeletion(tx, b) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +68,7 @@ func TestOnlyYoungExpiringForksAreDisposable(t *testing.T) {
 	}
 	check := func(when, want string) {
 		t.Helper()
-		a, err := raftnode.Read(r.node, r.readRoundState)
+		a, err := r.node.Read(r.readRoundState)
 		got := ""
 		for _, b := range a.buckets {
 			if b.isYoungExpiringFork {

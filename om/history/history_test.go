@@ -88,7 +88,7 @@ func (r *rig) change(req *ompb.Request) {
 
 func (r *rig) read(req *ompb.Request) *ompb.Response {
 	r.t.Helper()
-	resp, err := raftnode.Read(r.node, func(tx *table.Txn) *ompb.Response { return state.Read(tx, req) })
+	resp, err := r.node.Read(func(tx *table.Txn) *ompb.Response { return state.Read(tx, req) })
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -172,12 +172,12 @@ func TestExpiryDistrustsTheClock(t *testing.T) {
 	r.wantPast("with a wrong clock", 2, 3)
 	r.wrong = false
 	r.wantPast("after a day", 0, 3)
-	if index, err := raftnode.Read(r.node, func(tx *table.Txn) uint64 { return state.IndexAt(tx, 1) }); index == 0 {
+	if index, err := r.node.Read(func(tx *table.Txn) uint64 { return state.IndexAt(tx, 1) }); index == 0 {
 		t.Errorf("the longer window needs its points in time: %v", err)
 	}
 	r.reading = truetime.Certain(now.Add(100 * time.Hour))
 	r.wantPast("after four days", 0, 0)
-	if left, _ := raftnode.Read(r.node, func(tx *table.Txn) bool { return state.HasPointInTimeBefore(tx, math.MaxInt64) }); left {
+	if left, _ := r.node.Read(func(tx *table.Txn) bool { return state.HasPointInTimeBefore(tx, math.MaxInt64) }); left {
 		t.Error("points in time are left")
 	}
 	at := ompb.New(&ompb.ListKeys{Ref: ref("two"), At: &ompb.At{Point: &ompb.At_TimeNs{TimeNs: 1}}})
@@ -261,7 +261,7 @@ func TestUndoCanBeTakenBack(t *testing.T) {
 	undo := &ompb.RestoreKeys{Ref: ref("one"), ByAdministrator: true}
 	for i := range 10 {
 		r.put("one", fmt.Sprint(i))
-		index, _ := raftnode.Read(r.node, (*table.Txn).Index)
+		index, _ := r.node.Read((*table.Txn).Index)
 		undo.Keys = append(undo.Keys, &ompb.KeyToRestore{Key: fmt.Sprint(i), Delete: true, IfGeneration: index})
 	}
 	r.change(ompb.New(undo))
@@ -280,7 +280,7 @@ func TestThinningOfShortLivedVersionsSparesWhatAnUndoRemoved(t *testing.T) {
 	r := newRig(t)
 	r.churn("one", 1)
 	r.put("one", "report")
-	index, _ := raftnode.Read(r.node, (*table.Txn).Index)
+	index, _ := r.node.Read((*table.Txn).Index)
 	step := &ompb.KeyToRestore{Key: "report", Delete: true, IfGeneration: index}
 	r.change(ompb.New(&ompb.RestoreKeys{Ref: ref("one"), ByAdministrator: true, Keys: []*ompb.KeyToRestore{step}}))
 	r.churn("one", 4)
@@ -297,7 +297,7 @@ func TestShortLivedVersionsGoFirst(t *testing.T) {
 	r.churn("one", 1)
 	r.put("one", "photo")
 	r.catchUp()
-	index, _ := raftnode.Read(r.node, (*table.Txn).Index)
+	index, _ := r.node.Read((*table.Txn).Index)
 	r.remove("one", "photo")
 	r.churn("one", 3)
 	r.space.Capacity, r.space.Free = 400, 400
@@ -357,7 +357,7 @@ func TestOriginalsSurviveFullDisks(t *testing.T) {
 		r.put("one", key)
 	}
 	r.age()
-	index, _ := raftnode.Read(r.node, (*table.Txn).Index)
+	index, _ := r.node.Read((*table.Txn).Index)
 	for _, key := range slices.Concat(keys, keys) {
 		r.remove("one", key)
 		r.put("one", key)

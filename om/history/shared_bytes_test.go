@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -29,7 +28,7 @@ func (r *rig) measure() {
 func (r *rig) wantPastBytes(after string, want uint64) {
 	r.t.Helper()
 	r.measure()
-	got, err := raftnode.Read(r.node, r.PastBytes)
+	got, err := r.node.Read(r.PastBytes)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ func TestNothingExpiresEarly(t *testing.T) {
 }
 
 func keysAndUploads(t *testing.T, node *raftnode.Node, ref *ompb.BucketRef) string {
-	names, err := raftnode.Read(node, func(tx *table.Txn) (names []string) {
+	names, err := node.Read(func(tx *table.Txn) (names []string) {
 		for _, k := range state.Read(tx, ompb.New(&ompb.ListKeys{Ref: ref})).GetKeys().GetKeys() {
 			names = append(names, k.Key)
 		}

@@ -59,7 +59,7 @@ func TestStateOfAnotherCluster(t *testing.T) {
 		t.Error(err)
 	}
 	n := openLone(t, own)
-	if id, err := raftnode.Read(n, state.ClusterID); err != nil {
+	if id, err := n.Read(state.ClusterID); err != nil {
 		t.Errorf("reading the cluster id: got %v, want no error", err)
 	} else if id != "CID-own" {
 		t.Errorf("the cluster id: got %q, want %q", id, "CID-own")

@@ -84,7 +84,7 @@ func startPeer(t *testing.T, info *ompb.GroupInfo) raftnode.Peer {
 		t.Fatal(err)
 	}
 	s := rpc.NewServer(zerolog.Nop())
-	rpc.Unary(s, "om.Submit", func(context.Context, *ompb.Request) (*ompb.Response, error) {
+	s.Unary("om.Submit", func(context.Context, *ompb.Request) (*ompb.Response, error) {
 		return &ompb.Response{Result: &ompb.Response_Group{Group: info}}, nil
 	})
 	var wg sync.WaitGroup

@@ -45,7 +45,7 @@ func (n *Node) RowSums() ([]*ompb.RowSum, error) {
 	n.fsm.sums.mu.Lock()
 	sums := slices.Clone(n.fsm.sums.list)
 	n.fsm.sums.mu.Unlock()
-	current, err := Read(n, rowSum)
+	current, err := n.Read(rowSum)
 	if err != nil {
 		return nil, err
 	}

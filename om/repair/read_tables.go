@@ -85,7 +85,7 @@ func (t *tables) changedContainers(after uint64) (ids map[uint64]bool, index uin
 }
 
 func (t *tables) isRetired(container uint64) (bool, error) {
-	return raftnode.Read(t.node, func(tx *table.Txn) bool { return state.IsRetired(tx, container) })
+	return t.node.Read(func(tx *table.Txn) bool { return state.IsRetired(tx, container) })
 }
 
 // loadAll calls visit for each container in this om's local tables. visit can call hasBlocksInMetadata to find out

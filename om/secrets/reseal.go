@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -25,7 +24,7 @@ func (s *Service) Reseal(ctx context.Context) (*ompb.Response, error) {
 		if err := s.Node.ReadIndex(ctx); err != nil {
 			return nil, err
 		}
-		all, err := raftnode.Read(s.Node, state.SealedSecrets)
+		all, err := s.Node.Read(state.SealedSecrets)
 		if err != nil {
 			return nil, err
 		}

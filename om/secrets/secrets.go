@@ -110,7 +110,7 @@ func (s *Service) plainSecret(ctx context.Context, name string, alsoInactive boo
 	if err := s.Node.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
-	key, err := raftnode.Read(s.Node, func(tx *table.Txn) state.AccessKey {
+	key, err := s.Node.Read(func(tx *table.Txn) state.AccessKey {
 		return state.FindAccessKey(tx, name, alsoInactive)
 	})
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/raftnode/nodetest"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -36,7 +35,7 @@ func TestTheLargestBucketIsFoundAndKept(t *testing.T) {
 		Blocks: []*commonpb.Block{{Id: &commonpb.BlockID{Container: 1, Local: 1}, Length: 5, BlockLength: 5}}}))
 	c := &Collector{Node: node}
 	for i, want := range []string{"b0000", "b0000", "b2000", "b2000", "b2000"} {
-		list, err := raftnode.Read(node, c.largestBuckets)
+		list, err := node.Read(c.largestBuckets)
 		if err != nil {
 			t.Fatalf("collection %d: %v", i, err)
 		}

@@ -81,11 +81,11 @@ func (g *Greeter) Publish(own Greeting) {
 
 // Register makes a server answer with the greeting. The server must demand the admin key.
 func (g *Greeter) Register(server *rpc.Server) {
-	rpc.Unary(server, greetingMethod, func(context.Context, *emptypb.Empty) (*wrapperspb.BytesValue, error) {
+	server.Unary(greetingMethod, func(context.Context, *emptypb.Empty) (*wrapperspb.BytesValue, error) {
 		text, err := json.Marshal(g.own.Load())
 		return wrapperspb.Bytes(text), err
 	})
-	rpc.Unary(server, callBackMethod, g.callBack)
+	server.Unary(callBackMethod, g.callBack)
 }
 
 // Meet greets the other machines until this one can go on, is refused, or ctx ends. notice gets the reasons to wait.

@@ -30,7 +30,7 @@ func startNode(t *testing.T) (addr string) {
 	s := rpc.NewServer(zerolog.Nop())
 	s.Grace = 0
 	stored := make(chan []byte, 1)
-	rpc.Bulk(s, "dn.Write", func(ctx context.Context, r *dnpb.WriteRequest, in []byte) (*dnpb.WriteResponse, rpc.Payload, error) {
+	s.Bulk("dn.Write", func(ctx context.Context, r *dnpb.WriteRequest, in []byte) (*dnpb.WriteResponse, rpc.Payload, error) {
 		if r.Block.GetLocal() == 0 { // hangs
 			<-ctx.Done()
 			return nil, rpc.Payload{}, ctx.Err()
@@ -41,11 +41,11 @@ func startNode(t *testing.T) (addr string) {
 		stored <- bytes.Clone(in)
 		return &dnpb.WriteResponse{}, rpc.Payload{}, nil
 	})
-	rpc.Bulk(s, "dn.Read", func(_ context.Context, r *dnpb.ReadRequest, _ []byte) (*dnpb.ReadResponse, rpc.Payload, error) {
+	s.Bulk("dn.Read", func(_ context.Context, r *dnpb.ReadRequest, _ []byte) (*dnpb.ReadResponse, rpc.Payload, error) {
 		b := <-stored
 		return &dnpb.ReadResponse{BlockLength: uint64(len(b))}, rpc.Payload{Bytes: b}, nil
 	})
-	rpc.Unary(s, "dn.ListBlocks", func(_ context.Context, r *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
+	s.Unary("dn.ListBlocks", func(_ context.Context, r *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
 		return &dnpb.ListBlocksResponse{Blocks: []*dnpb.StoredBlock{{Local: r.AfterLocal + 1}}}, nil
 	})
 	served := make(chan struct{})

@@ -42,15 +42,15 @@ func TestEveryFieldReachesTheDatanode(t *testing.T) {
 		t.Fatal(err)
 	}
 	server, received := rpc.NewServer(zerolog.Nop()), make(chan proto.Message, 1)
-	rpc.Unary(server, "dn.Write", func(_ context.Context, r *dnpb.WriteRequest) (*dnpb.WriteResponse, error) {
+	server.Unary("dn.Write", func(_ context.Context, r *dnpb.WriteRequest) (*dnpb.WriteResponse, error) {
 		received <- r
 		return &dnpb.WriteResponse{}, nil
 	})
-	rpc.Unary(server, "dn.Read", func(_ context.Context, r *dnpb.ReadRequest) (*dnpb.ReadResponse, error) {
+	server.Unary("dn.Read", func(_ context.Context, r *dnpb.ReadRequest) (*dnpb.ReadResponse, error) {
 		received <- r
 		return &dnpb.ReadResponse{}, nil
 	})
-	rpc.Unary(server, "dn.ListBlocks", func(_ context.Context, r *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
+	server.Unary("dn.ListBlocks", func(_ context.Context, r *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
 		received <- r
 		return &dnpb.ListBlocksResponse{}, nil
 	})

@@ -24,7 +24,7 @@ func frozenOM(t *testing.T) (addr string, thaw func()) {
 	}
 	release, served := make(chan struct{}), make(chan struct{})
 	s := rpc.NewServer(zerolog.Nop())
-	rpc.Unary(s, "om.Submit", func(ctx context.Context, r *ompb.Request) (*ompb.Response, error) {
+	s.Unary("om.Submit", func(ctx context.Context, r *ompb.Request) (*ompb.Response, error) {
 		if r.GetGetGroup() != nil {
 			return &ompb.Response{Result: &ompb.Response_Group{Group: inCluster("CID-1")()}}, nil
 		}

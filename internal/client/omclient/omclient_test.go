@@ -47,7 +47,7 @@ func startOM(t *testing.T, say func(*ompb.Request) (*ompb.Response, error)) *fak
 	om := &fakeOM{addr: l.Addr().String(), group: inCluster("CID-1"), say: say}
 	s := rpc.NewServer(zerolog.Nop())
 	s.Grace = 0
-	rpc.Unary(s, "om.Submit", func(_ context.Context, r *ompb.Request) (*ompb.Response, error) {
+	s.Unary("om.Submit", func(_ context.Context, r *ompb.Request) (*ompb.Response, error) {
 		om.mu.Lock()
 		defer om.mu.Unlock()
 		if r.GetGetGroup() != nil {
@@ -56,10 +56,10 @@ func startOM(t *testing.T, say func(*ompb.Request) (*ompb.Response, error)) *fak
 		om.got = append(om.got, r)
 		return om.say(r)
 	})
-	rpc.Unary(s, "om.Heartbeat", func(_ context.Context, h *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+	s.Unary("om.Heartbeat", func(_ context.Context, h *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 		return &dnpb.HeartbeatResponse{ClusterId: h.Version}, nil
 	})
-	rpc.Unary(s, "om.SlowProgress", func(context.Context, *emptypb.Empty) (*durationpb.Duration, error) {
+	s.Unary("om.SlowProgress", func(context.Context, *emptypb.Empty) (*durationpb.Duration, error) {
 		if !om.slow.Load() {
 			return nil, errors.New("no progress")
 		}
