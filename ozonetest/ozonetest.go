@@ -13,8 +13,8 @@
 // temporary directory, and is removed at the end of the test. It accepts every access key,
 // unless it is Secure or a Fixture. The folder testdata/example has a complete example.
 //
-// This package is the only public API of the module, and stays compatible within a major version. Other modules compile
-// it without our patch of badger, so the status of the store has a warning, which does not matter for tests.
+// This package is the only public API of the module. Other modules compile it without our patch of badger, so the
+// status of the store has a warning, which does not matter for tests.
 package ozonetest
 
 import (

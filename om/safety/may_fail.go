@@ -107,7 +107,7 @@ func (x *index) summary(result *ompb.Safety) string {
 	case result.Unknown:
 		return Unknown().Summary
 	case dataTolerance != nil && dataTolerance.Disks == 0:
-		return unprotected + x.weakness("some objects have", containers) + "."
+		return unprotected + x.weakness("objects have", containers) + "."
 	}
 
 	var summary string

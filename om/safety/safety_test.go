@@ -44,10 +44,10 @@ func TestSummaries(t *testing.T) {
 		Unknown().Summary:                  func(c *Census) { c.Servers[0].Condition = Unconfirmed },
 		"Not protected against a disk failure: the metadata has no redundancy left.": func(c *Census) { c.Data, c.Servers[6].Condition = nil, Gone },
 		"Some data cannot be read.": func(c *Census) { c.Data[0].Copies = c.Data[0].Copies[:3] },
-		"Not protected against a disk failure: some objects have only one copy.": func(c *Census) {
+		"Not protected against a disk failure: objects have only one copy.": func(c *Census) {
 			c.Data = append(c.Data, Group{GoodCopies([]string{"dn0"}), 1, 1})
 		},
-		"Not protected against a disk failure: some objects have several copies on one disk.": func(c *Census) {
+		"Not protected against a disk failure: objects have several copies on one disk.": func(c *Census) {
 			c.Data, c.Servers[3].Disks = []Group{{GoodCopies([]string{"dn0", "dn3"}), 1, 2}}, c.Servers[0].Disks
 		},
 	} {
