@@ -10,8 +10,8 @@ import (
 // cachedEntries is how many entries a logCache keeps at most. Followers seldom need older ones.
 const cachedEntries = 128
 
-// logCache is raft's view of the log. It keeps the newest entries in memory, up to a number of bytes. raft.LogCache
-// only counts entries, whose size clients choose.
+// logCache keeps the newest entries of the log in memory, up to a number of bytes. raft.LogCache only counts entries,
+// whose size clients choose.
 type logCache struct {
 	*logStore
 	capacity int64 // bytes

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -46,7 +47,8 @@ type DB struct {
 	verifyPostponed bool // Open has left the blocks of the tables to Verify
 	failure         failure
 
-	writer     sync.Mutex     // held by the Update transaction; guards the next two
+	writer     sync.Mutex // held by the Update transaction; guards the next three
+	rewrites   rewrites
 	sum        Sum            // of the last commit
 	resultSums map[string]Sum // of recent rows of Results, see sumAfterWrites
 
@@ -80,6 +82,7 @@ func Open(dir string, options Options) (*DB, error) {
 	}
 
 	db := newDB(dir, checkpoint, options.ReadOnly)
+	db.rewrites = rewrites{limit: options.memTableSize() / 2, seed: maphash.MakeSeed()}
 	if err := db.openFiles(options); err != nil {
 		return nil, openError(dir, err)
 	}
