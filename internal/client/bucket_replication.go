@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/replicationrule"
+	"github.com/mini-ozone/mini-ozone/internal/shorttext"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -169,11 +170,10 @@ func (c *Client) FinishUnsent(ctx context.Context, target *Target, attempted []U
 	const maxErrorBytes = 200
 	op := &ompb.FinishUnsent{BucketId: target.SourceID, Target: target.ID}
 	for _, change := range attempted {
-		shortError := change.Error[:min(len(change.Error), maxErrorBytes)]
 		op.Results = append(op.Results, &ompb.FinishUnsent_Result{
 			Position: change.Position,
 			Bytes:    change.Bytes,
-			Error:    strings.ToValidUTF8(shortError, "?"), // protobuf rejects invalid UTF-8
+			Error:    shorttext.Cut(change.Error, maxErrorBytes, ""),
 		})
 	}
 	_, err := c.submitOnce(ctx, ompb.New(op))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/shorttext"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -189,18 +190,14 @@ func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, e
 
 // jobReportTo converts a report to its protobuf form, and shortens overlong texts.
 func jobReportTo(report JobReport) *ompb.JobReport {
-	shorten := func(text string) string {
-		text = text[:min(len(text), maxReportText)]
-		return strings.ToValidUTF8(text, "?") // protobuf rejects invalid UTF-8
-	}
 	message := &ompb.JobReport{
 		Title:       report.Title,
-		Text:        shorten(report.Text),
+		Text:        shorttext.Cut(report.Text, maxReportText, ""),
 		LateAfterNs: int64(report.LateAfter),
 		KeepNs:      int64(report.Keep),
 		Waiting:     report.Waiting,
 		Failed:      report.Failed,
-		Error:       shorten(report.Error),
+		Error:       shorttext.Cut(report.Error, maxReportText, ""),
 		Heartbeat:   report.Heartbeat,
 	}
 	// Send an age instead of a date, so that our clock need not agree with om's.
