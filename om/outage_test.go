@@ -87,6 +87,9 @@ func TestForgottenMember(t *testing.T) {
 			if r.Trouble != map[string]string{"om1": "", "om2": "does not answer"}[r.Id] {
 				t.Errorf("%s: %q", r.Id, r.Trouble)
 			}
+			if want := r.Id == "om1"; r.Answers != want {
+				t.Errorf("%s answers: got %v, want %v", r.Id, r.Answers, want)
+			}
 		}
 		page := advice.Status{Problems: func() ([]*ompb.Problem, error) {
 			return om1.statusOrOutage(testContext(t)).Problems, nil

@@ -100,7 +100,7 @@ func Open(startCtx context.Context, cfg Config, store storage.Store, log zerolog
 	log.Info().Str("s3", s.HTTPAddr()).Str("s3_tls", s.HTTPSAddr()).Str("admin", s.AdminAddr()).
 		Str("console", s.ConsoleAddr()).Bool("secure", cfg.Secure).Msg("s3g started")
 	if !cfg.Secure {
-		log.Warn().Msg("authentication is off (open mode): any access key has full access")
+		log.Warn().Msg(daemon.OpenModeWarning)
 	}
 	return s, nil
 }

@@ -13,6 +13,7 @@ type Role struct {
 	ID, Address, Role string // LEADER, FOLLOWER, LEARNER
 	Clock             string // what is wrong with its clock; "": nothing
 	Trouble           string // what else is wrong with it; "": nothing
+	IsSilent          bool   // it does not answer
 }
 
 // Roles lists the oms of the cluster.
@@ -34,11 +35,12 @@ func (c *Client) Roles(ctx context.Context) (Roles, error) {
 		FeatureLevel: roles.GetFeatureLevel(), SupportedLevel: roles.GetSupportedLevel(),
 		Roles: mapSlice(roles.GetRoles(), func(r *ompb.Role) Role {
 			return Role{
-				ID:      r.GetId(),
-				Address: r.GetAddress(),
-				Role:    r.GetRole(),
-				Clock:   r.GetClock(),
-				Trouble: r.GetTrouble(),
+				ID:       r.GetId(),
+				Address:  r.GetAddress(),
+				Role:     r.GetRole(),
+				Clock:    r.GetClock(),
+				Trouble:  r.GetTrouble(),
+				IsSilent: r.GetTrouble() != "" && !r.GetAnswers(),
 			}
 		}),
 	}, err

@@ -388,6 +388,9 @@ func TestTooFewReplicas(t *testing.T) {
 					if !errors.Is(err, ozerr.Unavailable) {
 						t.Fatal(err)
 					}
+					if !errors.Is(err, ozerr.DatanodesDown) {
+						t.Errorf("got %v, want the reason %s", err, ozerr.DatanodesDown)
+					}
 					if d := time.Since(start); d > time.Minute {
 						t.Errorf("it took %v", d)
 					}

@@ -49,6 +49,9 @@ func NewBriefLogger(terminal io.Writer, program string) zerolog.Logger {
 	return NewJSONLogger(briefLog{terminal}, program, zerolog.InfoLevel)
 }
 
+// OpenModeWarning is what a gateway without authentication logs at its start.
+const OpenModeWarning = "authentication is off (open mode): any access key has full access"
+
 // briefLog is the writer of NewBriefLogger.
 type briefLog struct{ terminal io.Writer }
 
@@ -62,7 +65,7 @@ func (b briefLog) Write(line []byte) (int, error) {
 	case entry.Message == "request":
 		_, err := fmt.Fprintln(b.terminal, entry.describeRequest())
 		return len(line), err
-	case entry.Level == zerolog.LevelInfoValue, strings.HasPrefix(entry.Message, "authentication is off"):
+	case entry.Level == zerolog.LevelInfoValue, entry.Message == OpenModeWarning:
 		return len(line), nil
 	}
 	return newConsole(b.terminal).Write(line)

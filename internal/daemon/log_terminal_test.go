@@ -21,7 +21,7 @@ func TestBriefLog(t *testing.T) {
 		want  string // a regular expression
 	}{
 		"internals": {func(log zerolog.Logger) { log.Info().Int("code", 1).Msg("leading") }, ""},
-		"open mode": {func(log zerolog.Logger) { log.Warn().Msg("authentication is off (open mode)") }, ""},
+		"open mode": {func(log zerolog.Logger) { log.Warn().Msg(OpenModeWarning) }, ""},
 		"warning": {
 			func(log zerolog.Logger) { log.Warn().Str("status", "slow").Msg("waiting for a disk") },
 			`\S+ WRN waiting for a disk program=test status=slow\n`,

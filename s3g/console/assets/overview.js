@@ -51,7 +51,7 @@ function tiles({ Status: s, Datanodes: nodes, OMs: oms }, buckets) {
   const atLeast = buckets.length === bucketsPerPage ? 'at least ' : '';
   const full = new Date(s.Full);
   const members = (s.Disks ?? []).filter(d => d.ID), working = members.filter(d => d.State !== 'lost').length;
-  const running = nodes.filter(n => n.Health === 'HEALTHY').length + oms.filter(o => !o.Trouble.includes('not answer')).length, all = nodes.length + oms.length;
+  const running = nodes.filter(n => n.Health === 'HEALTHY').length + oms.filter(o => !o.IsSilent).length, all = nodes.length + oms.length;
   return h('div', { class: 'tiles' },
     tile('Space', size(s.RoomBytes), 'free for objects',
       isCrowded ? h('meter', { min: 0, max: s.CapacityBytes, value: others + s.UsedBytes, high: 0, 'aria-label': 'Used space of the disks' }) :
