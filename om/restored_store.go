@@ -55,15 +55,10 @@ func (s *Server) hasJoinedRestoredStore(nodeID string) bool {
 	if err != nil || !registered {
 		return false
 	}
-	// A restore erases all registrations, so this one must be newer. Other kinds of recovery keep the old ones.
-	return restored.isLatestRecovery()
-}
-
-// isLatestRecovery reports whether the store was restored from a backup, and has had no other disaster recovery since.
-// A later recovery makes a new version of the metadata, which inherits datanodes that have never joined that version.
-func (r restoredStore) isLatestRecovery() bool {
-	wasRestored := r.RestoreInfo != nil
-	return wasRestored && r.Recovery == r.currentRecovery // each recovery, including a restore, has its own id
+	// A restore erases all registrations, so this one must be newer. But a later recovery of another kind, which has an
+	// id of its own, inherits datanodes that have never joined its version of the metadata.
+	wasRestored := restored.RestoreInfo != nil
+	return wasRestored && restored.Recovery == restored.currentRecovery
 }
 
 // belongsToOriginal reports whether a datanode of this cluster belongs to the original store, from whose backup this

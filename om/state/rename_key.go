@@ -103,7 +103,8 @@ func (c *call) tokenRow(b *ompb.BucketInfo, token string) []byte {
 
 // renameDigest returns a hash of a rename request, by which a retry is told from another request with the same token.
 func renameDigest(r *ompb.RenameKey) []byte {
-	// Hash only what the client has sent. The gateway adds IfGeneration, which may differ from one attempt to the next.
+	// Hash only what the client has sent. Below PremiseLevel, gateways added IfGeneration, which could differ
+	// from one attempt to the next.
 	r = proto.CloneOf(r)
 	if r.SourceCondition != nil {
 		r.SourceCondition.IfGeneration = 0
