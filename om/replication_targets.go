@@ -125,7 +125,7 @@ func completeReplicationJob(job *ompb.JobStatus, target *ompb.ReplicationTarget)
 	// Operators take AgeNs to mean that everything older has reached the target. So set it only if that is certain.
 	mayLackOldVersions := isSendingExistingObjects(target) || mayLackSentVersions
 	if !mayLackOldVersions {
-		report.AgeNs = proto.Int64(int64(lag))
+		report.AgeNs = new(int64(lag))
 	}
 
 	job.Late = isBehind || mayLackSentVersions

@@ -49,7 +49,7 @@ func TestSettingIsWrittenOnlyIfItsETagMatches(t *testing.T) {
 
 func TestETagOfASettingIsCheckedAtTheWrite(t *testing.T) {
 	t.Parallel()
-	w, om := newOvertakenTown(t, false)
+	w, om := newOvertakenTown(t)
 	w.ok("root", "PUT /bucket?policy", `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::bucket"}}`)
 	_, header, _ := ask(t, "GET", w.url+"/bucket?tagging", "")
 	om.before.Store(new(func() { w.ok("root", "PUT /bucket?tagging", someTags) }))

@@ -101,7 +101,7 @@ func recorded(t *testing.T, l layout) (passed []fault) {
 	if err != nil && !os.IsNotExist(err) {
 		t.Fatal(err)
 	}
-	for _, line := range strings.Fields(string(content)) {
+	for line := range strings.FieldsSeq(string(content)) {
 		if name, ok := strings.CutPrefix(line, l.name+"/"); ok {
 			f, err := parseFault(name)
 			if err != nil {

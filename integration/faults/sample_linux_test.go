@@ -28,7 +28,7 @@ func sample() map[string]string {
 // TestSomeFaults is a fixed sample of TestEveryFault. With -faults.named, it repeats trials of TestEveryFault.
 func TestSomeFaults(t *testing.T) {
 	testenv.Long(t)
-	for _, name := range strings.Fields(*named) {
+	for name := range strings.FieldsSeq(*named) {
 		tryNamed(t, name, nil)
 	}
 	for name, steps := range sample() {

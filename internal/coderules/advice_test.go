@@ -49,7 +49,7 @@ func nodesOfFilesWith(t *testing.T, files *token.FileSet, word string, paths ...
 		t.Fatalf("%s: %v", grep, err)
 	}
 	nodes := map[string][]ast.Node{}
-	for _, name := range strings.Fields(string(out)) {
+	for name := range strings.FieldsSeq(string(out)) {
 		file, err := parser.ParseFile(files, filepath.Join(grep.Dir, name), nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)

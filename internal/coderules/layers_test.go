@@ -91,7 +91,7 @@ func TestOptionalParts(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", grep, err)
 		}
-		for _, file := range strings.Fields(string(out)) {
+		for file := range strings.FieldsSeq(string(out)) {
 			isContact := slices.ContainsFunc(contacts, func(start string) bool { return strings.HasPrefix(file, start) })
 			if !isContact && !under(file, folders) {
 				t.Errorf("%s must not import %s: only %v know this optional part", file, folder, contacts)

@@ -45,7 +45,7 @@ func TestOnlyOneFunctionChangesVersions(t *testing.T) {
 		t.Fatalf("%s: %v", list, err)
 	}
 	callers := allowedCallers(t)
-	for _, file := range strings.Fields(string(out)) {
+	for file := range strings.FieldsSeq(string(out)) {
 		for _, name := range forbiddenCalls(file, parse(t, filepath.Join("../..", file), nil), callers) {
 			t.Errorf("%s must not call %s: describe an edit, and pass it to change in om/state", file, name)
 		}

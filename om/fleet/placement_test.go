@@ -192,7 +192,7 @@ func TestChooseSafeDomains(t *testing.T) {
 		{nodes: "r1/a r1/b r1/c", existing: "r1/a r2/b"},
 	}
 	domains := func(s string) (all []FailureDomain) {
-		for _, p := range strings.Fields(s) {
+		for p := range strings.FieldsSeq(s) {
 			rack, machine, _ := strings.Cut(p, "/")
 			all = append(all, FailureDomain{rack, machine})
 		}

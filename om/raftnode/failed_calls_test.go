@@ -248,7 +248,7 @@ func TestEveryRoundOfAnEditIsCommitted(t *testing.T) {
 func TestUnfinishedRestoreIsNoNewStore(t *testing.T) {
 	for folders, wantRefusal := range map[string]bool{"": false, BuildingDir: true, BuildingDir + " table": false} {
 		dir := t.TempDir()
-		for _, name := range strings.Fields(folders) {
+		for name := range strings.FieldsSeq(folders) {
 			if err := os.Mkdir(filepath.Join(dir, name), 0o750); err != nil {
 				t.Fatal(err)
 			}

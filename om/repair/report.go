@@ -344,7 +344,7 @@ func describeStep(s *planner.Step) *ompb.PlannedStep {
 		out.Scheme = ompb.SchemeOf(s.Encoding).String()
 	case evaluation.Rebuild, evaluation.Discard:
 		out.Scheme = ompb.SchemeOf(s.Encoding).String()
-		out.Shard = proto.Uint32(uint32(s.Shard))
+		out.Shard = new(uint32(s.Shard))
 	}
 	return out
 }
@@ -387,7 +387,7 @@ func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, withRepli
 func addReplicaInfos(info *ompb.ContainerInfo, container *evaluation.Container) {
 	for _, shard := range slices.Concat(container.Shards, container.Strays) {
 		described := describeReplica(shard.Replica)
-		described.Shard = proto.Uint32(uint32(shard.Number))
+		described.Shard = new(uint32(shard.Number))
 		info.Replicas = append(info.Replicas, described)
 	}
 	for _, replica := range container.Replicas {

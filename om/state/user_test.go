@@ -56,7 +56,7 @@ func TestReservedNames(t *testing.T) {
 
 func TestUsers(t *testing.T) {
 	m := testMachine(t)
-	u := m.must(setUser(&ompb.SetUser{Name: "alice", Create: true, Email: proto.String("Alice@example.com")})).GetUser()
+	u := m.must(setUser(&ompb.SetUser{Name: "alice", Create: true, Email: new("Alice@example.com")})).GetUser()
 	wantEqual(t, "canonical id", u.CanonicalId, identity.CanonicalID("alice"))
 	wantEqual(t, "display name", u.DisplayName, "alice")
 	wantEqual(t, "e-mail address", u.Email, "Alice@example.com")
@@ -64,7 +64,7 @@ func TestUsers(t *testing.T) {
 	if u.CreatedNs == 0 {
 		t.Errorf("the user has no time of creation: %v", u)
 	}
-	m.must(setUser(&ompb.SetUser{Name: "bob", DisplayName: proto.String("Bob B.")}))
+	m.must(setUser(&ompb.SetUser{Name: "bob", DisplayName: new("Bob B.")}))
 	for _, f := range []*ompb.FindUser{{Name: "alice"}, {CanonicalId: identity.CanonicalID("alice")}, {Email: "alice@EXAMPLE.com"}} {
 		if got := m.must(findUser(f)).GetUser(); !proto.Equal(got, u) {
 			t.Errorf("%v finds %v", f, got)
@@ -72,26 +72,26 @@ func TestUsers(t *testing.T) {
 	}
 	m.wants(setUser(&ompb.SetUser{Name: "alice", Create: true}), ozerr.UserAlreadyExists)
 	m.wants(setUser(&ompb.SetUser{Name: "carol", MustExist: true}), ozerr.UserNotFound)
-	m.wants(setUser(&ompb.SetUser{Name: "carol", Email: proto.String("ALICE@example.com")}), ozerr.UserAlreadyExists)
+	m.wants(setUser(&ompb.SetUser{Name: "carol", Email: new("ALICE@example.com")}), ozerr.UserAlreadyExists)
 	m.wants(findUser(&ompb.FindUser{Name: "carol"}), ozerr.UserNotFound)
 	m.wants(findUser(&ompb.FindUser{CanonicalId: identity.CanonicalID("carol")}), ozerr.UserNotFound) // the failure left nothing
 	m.wants(findUser(&ompb.FindUser{}), ozerr.UserNotFound)
 
 	// Properties that are not in the request stay. A removed address can be used again.
-	u = m.must(setUser(&ompb.SetUser{Name: "alice", DisplayName: proto.String("A.")})).GetUser()
+	u = m.must(setUser(&ompb.SetUser{Name: "alice", DisplayName: new("A.")})).GetUser()
 	wantEqual(t, "changed display name", u.DisplayName, "A.")
 	wantEqual(t, "unchanged e-mail address", u.Email, "Alice@example.com")
 	if u.ModifiedNs <= u.CreatedNs {
 		t.Errorf("modified at %d, want after %d", u.ModifiedNs, u.CreatedNs)
 	}
-	m.must(setUser(&ompb.SetUser{Name: "alice", Email: proto.String("alice@example.com")})) // the user's own address in lower case
-	m.must(setUser(&ompb.SetUser{Name: "alice", Email: proto.String("")}))
-	m.must(setUser(&ompb.SetUser{Name: "bob", Email: proto.String("alice@example.com")}))
+	m.must(setUser(&ompb.SetUser{Name: "alice", Email: new("alice@example.com")})) // the user's own address in lower case
+	m.must(setUser(&ompb.SetUser{Name: "alice", Email: new("")}))
+	m.must(setUser(&ompb.SetUser{Name: "bob", Email: new("alice@example.com")}))
 	m.must(deleteUser("bob"))
 	m.wants(deleteUser("bob"), ozerr.UserNotFound)
 	m.wants(findUser(&ompb.FindUser{Email: "alice@example.com"}), ozerr.UserNotFound)
 	m.wants(findUser(&ompb.FindUser{CanonicalId: identity.CanonicalID("bob")}), ozerr.UserNotFound)
-	m.must(setUser(&ompb.SetUser{Name: "carol", Email: proto.String("alice@example.com")}))
+	m.must(setUser(&ompb.SetUser{Name: "carol", Email: new("alice@example.com")}))
 }
 
 func TestUserNames(t *testing.T) {
@@ -103,9 +103,9 @@ func TestUserNames(t *testing.T) {
 		m.wants(setUser(&ompb.SetUser{Name: name}), ozerr.InvalidArgument)
 	}
 	for _, u := range []*ompb.SetUser{
-		{DisplayName: proto.String(strings.Repeat("x", 256))}, {DisplayName: proto.String("a\x00")}, {DisplayName: proto.String("\xff")},
-		{Email: proto.String("dave")}, {Email: proto.String("a b@c")}, {Email: proto.String("a@b@c")}, {Email: proto.String("@b")},
-		{Email: proto.String("a@" + strings.Repeat("x", 254))},
+		{DisplayName: new(strings.Repeat("x", 256))}, {DisplayName: new("a\x00")}, {DisplayName: new("\xff")},
+		{Email: new("dave")}, {Email: new("a b@c")}, {Email: new("a@b@c")}, {Email: new("@b")},
+		{Email: new("a@" + strings.Repeat("x", 254))},
 	} {
 		u.Name = "dave"
 		m.wants(setUser(u), ozerr.InvalidArgument)
@@ -167,7 +167,7 @@ func TestSealedSecrets(t *testing.T) {
 	if sealed("alice") != "three" {
 		t.Errorf(`the replaced secret is %q, want "three"`, sealed("alice"))
 	}
-	renamed := m.must(setUser(&ompb.SetUser{Name: "alice", DisplayName: proto.String("A")})).GetUser()
+	renamed := m.must(setUser(&ompb.SetUser{Name: "alice", DisplayName: new("A")})).GetUser()
 	if renamed.SealedSecret != nil {
 		t.Errorf("a change of the display name reveals the secret %q", renamed.SealedSecret)
 	}

@@ -144,7 +144,7 @@ func circumstances(f *Facts) map[string]func() {
 func factsWith(t *testing.T, names string) *Facts {
 	f := healthy()
 	changes := circumstances(f)
-	for _, name := range strings.Fields(names) {
+	for name := range strings.FieldsSeq(names) {
 		if changes[name] == nil {
 			t.Fatalf("what is %q?", name)
 		}

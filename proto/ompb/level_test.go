@@ -84,9 +84,9 @@ func TestClearAbove(t *testing.T) {
 func TestLevelOption(t *testing.T) {
 	options := &descriptorpb.FieldOptions{}
 	proto.SetExtension(options, E_Level, uint32(2))
-	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{Name: proto.String("test.proto"),
-		MessageType: []*descriptorpb.DescriptorProto{{Name: proto.String("M"),
-			Field: []*descriptorpb.FieldDescriptorProto{{Name: proto.String("added"), Number: proto.Int32(1),
+	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{Name: new("test.proto"),
+		MessageType: []*descriptorpb.DescriptorProto{{Name: new("M"),
+			Field: []*descriptorpb.FieldDescriptorProto{{Name: new("added"), Number: proto.Int32(1),
 				Type: descriptorpb.FieldDescriptorProto_TYPE_BOOL.Enum(), Options: options}}}}}, nil)
 	if err != nil {
 		t.Fatal(err)

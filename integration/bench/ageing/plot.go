@@ -29,7 +29,7 @@ func writePlot(path string, all []minute) error {
 	} {
 		o := charts.NewLineChartOptionWithData(chart.lines)
 		o.XAxis.Labels, o.Legend.SeriesNames, o.Symbol = labels, chart.names, charts.Symbol{Shape: charts.SymbolNone}
-		o.XAxis.LabelCount, o.YAxis[0].Min = 7, charts.Ptr(0.0)
+		o.XAxis.LabelCount, o.YAxis[0].Min = 7, new(0.0)
 		o.ValueFormatter = func(v float64) string { return fmt.Sprintf("%.4g %s", v, chart.unit) }
 		if err := p.Child(charts.PainterBoxOption(charts.NewBox(0, i*height, width, (i+1)*height))).LineChart(o); err != nil {
 			return err

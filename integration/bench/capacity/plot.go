@@ -43,7 +43,7 @@ func chart(title, format string, labels []string, lines ...[]float64) charts.Lin
 	o := charts.NewLineChartOptionWithData(lines)
 	o.Title.Text = title
 	o.XAxis.Title, o.XAxis.Labels = "million objects", labels
-	o.YAxis[0].Min = charts.Ptr(0.0)
+	o.YAxis[0].Min = new(0.0)
 	o.ValueFormatter = func(v float64) string { return fmt.Sprintf(format, v) }
 	return o
 }

@@ -68,7 +68,7 @@ func run(ctx context.Context, bin, keys, stores, plot string, length time.Durati
 		defer os.RemoveAll(stores)
 	}
 	var sizes []size
-	for _, text := range strings.Split(keys, ",") {
+	for text := range strings.SplitSeq(keys, ",") {
 		s := size{}
 		if s.keys, err = strconv.Atoi(text); err != nil {
 			return err

@@ -21,7 +21,7 @@ func writePlot(path string, sizes []size) error {
 	o := charts.NewLineChartOptionWithData(lines)
 	o.Title.Text = "Processor time of a request"
 	o.XAxis.Labels = labels
-	o.YAxis[0].Min = charts.Ptr(0.0)
+	o.YAxis[0].Min = new(0.0)
 	o.ValueFormatter = func(v float64) string { return fmt.Sprintf("%.0f µs", v) }
 	o.Legend.SeriesNames = []string{"PUT 4 KiB", "GET", "LIST 100 keys"}
 	o.Legend.Offset = charts.OffsetStr{Left: charts.PositionRight, Top: charts.PositionBottom}

@@ -41,7 +41,7 @@ func main() {
 	flag.Parse()
 	if kinds != "" {
 		cfg.Kinds = nil
-		for _, k := range strings.Split(kinds, ",") {
+		for k := range strings.SplitSeq(kinds, ",") {
 			cfg.Kinds = append(cfg.Kinds, chaos.Kind(k))
 		}
 	}

@@ -31,7 +31,7 @@ func schemeNamed(t *testing.T, name string) (s ompb.Scheme) {
 func parseCopy(t *testing.T, text string) (sh Shard) {
 	var words []string
 	var compared, partial, quarantined bool
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		scheme, number, isShard := strings.Cut(word, "#")
 		switch {
 		case isShard:
@@ -105,7 +105,7 @@ func (d decision) container(t *testing.T) Container {
 		"converting": func() { c.Goal.Converting = true },
 	}
 	c.LeastExposure = 1 << 30
-	for _, word := range strings.Fields(d.with) {
+	for word := range strings.FieldsSeq(d.with) {
 		if set := settings[word]; set != nil {
 			set()
 		} else {
@@ -300,7 +300,7 @@ func TestWhenAConversionEnds(t *testing.T) {
 		{toShards + " compared spoilt", "2+1 converting", "HEALTHY waits=turn"},
 	})
 	flaws := "stale dead open unhealthy entering maintenance decommissioning decommissioned"
-	for _, flaw := range strings.Fields(flaws) {
+	for flaw := range strings.FieldsSeq(flaws) {
 		wantDecisions(t, []decision{
 			{toShards + " compared " + flaw, "2+1 converting", "HEALTHY waits=turn"},
 			{toReplicas + " verified " + flaw, "replicas converting", "HEALTHY waits=turn"},

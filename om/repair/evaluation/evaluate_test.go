@@ -186,10 +186,10 @@ func TestEvaluate(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			c := Container{Info: &ompb.ContainerInfo{Id: 1, State: dnpb.ContainerState_CLOSED}, Factor: 3,
 				HasListedBlocks: true, SuspicionHasLasted: true, MaintenanceMinimum: 2}
-			for _, s := range strings.Split(tt.replicas, ",") {
+			for s := range strings.SplitSeq(tt.replicas, ",") {
 				c.Replicas = append(c.Replicas, parse(t, s))
 			}
-			for _, w := range strings.Fields(tt.with) {
+			for w := range strings.FieldsSeq(tt.with) {
 				name, value, _ := strings.Cut(w, "=")
 				switch name {
 				case "open":

@@ -202,18 +202,18 @@ func (a *attack) describe() string {
 	}
 	for _, bucket := range []string{"photos", "forgotten"} {
 		note(a.send(a.guest, "GET /"+bucket+"/logo", ""))
-		for _, setting := range strings.Fields("acl cors website logging tagging") {
+		for setting := range strings.FieldsSeq("acl cors website logging tagging") {
 			note(a.send(a.root, "GET /"+bucket+"?"+setting, ""))
 		}
 	}
-	for _, action := range strings.Fields("ListGroups ListOpenIDConnectProviders") {
+	for action := range strings.FieldsSeq("ListGroups ListOpenIDConnectProviders") {
 		note(a.query(a.root, "iam", action))
 	}
 	note(a.query(a.root, "iam", "ListAttachedRolePolicies", "RoleName", "job"))
 	note(a.query(a.root, "iam", "ListPolicies", "Scope", "Local"))
 	note(a.query(a.root, "iam", "ListAttachedGroupPolicies", "GroupName", "staff"))
 	for _, user := range []string{"app", "guest", "plain"} {
-		for _, action := range strings.Fields("ListUserPolicies ListAttachedUserPolicies ListGroupsForUser ListUserTags") {
+		for action := range strings.FieldsSeq("ListUserPolicies ListAttachedUserPolicies ListGroupsForUser ListUserTags") {
 			note(a.query(a.root, "iam", action, "UserName", user))
 		}
 	}

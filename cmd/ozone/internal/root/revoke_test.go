@@ -127,7 +127,7 @@ func TestRevokeListsRemovedProtections(t *testing.T) {
 		"<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>"))
 	a.need(a.mc(a.root, "encrypt set sse-s3 store/photos"))
 	thief, since := a.loot[0], sinceNow()
-	for _, setting := range strings.Fields("photos?publicAccessBlock photos?ownershipControls photos?encryption forgotten?policy") {
+	for setting := range strings.FieldsSeq("photos?publicAccessBlock photos?ownershipControls photos?encryption forgotten?policy") {
 		a.need(a.send(thief, "DELETE /"+setting, ""))
 	}
 	a.need(a.send(signer{}, "GET /forgotten/logo", ""))

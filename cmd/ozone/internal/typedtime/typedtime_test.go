@@ -88,7 +88,7 @@ func TestUnknownZoneIsNotUTC(t *testing.T) {
 func TestPrintedTimes(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	var zones []*time.Location
-	for _, name := range strings.Fields("America/New_York Europe/London Asia/Kathmandu America/Santiago Etc/UTC " +
+	for name := range strings.FieldsSeq("America/New_York Europe/London Asia/Kathmandu America/Santiago Etc/UTC " +
 		"Australia/Lord_Howe Pacific/Kiritimati Pacific/Guam") {
 		zones = append(zones, zone(t, name))
 	}
