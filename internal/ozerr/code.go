@@ -91,5 +91,8 @@ const DatanodesDown Code = "DATANODES_DOWN"
 // NoDatanodes is part of the Message of such an error. Gateways of the previous release look for these words.
 const NoDatanodes = "found too few datanodes to write to"
 
+// NotFinalized is the Reason of an Unavailable if the cluster's feature level is too low for this release.
+const NotFinalized Code = "NOT_FINALIZED"
+
 // Retired is the Detail of om's ContainerNotFound for a container of which om knows that nothing is needed any more.
 const Retired = "retired"

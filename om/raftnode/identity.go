@@ -103,7 +103,7 @@ func (n *Node) saveIdentity() error {
 	if identity.Cluster == "" { // the cluster has no id yet
 		return nil
 	}
-	// The file also says when the node joined its group. A file from an earlier release lacks that, and is rewritten.
+	// The file also says when the node joined its group. A file that lacks that is rewritten.
 	if inFile == identity && joinedNanos != 0 {
 		return nil
 	}

@@ -67,7 +67,7 @@ func (c *call) createUpload(bucket *ompb.BucketInfo, r *ompb.CreateUpload) (*omp
 	}
 
 	// The upload has no data yet, but its metadata counts towards the quotas.
-	if c.countsMetadata() { // false in a cluster that has not been upgraded to this feature
+	if c.countsMetadata() {
 		created.info.MetadataBytes = uint64(descriptionBytes(created.key, created.info))
 	}
 	added := amount{metadata: int64(created.info.MetadataBytes)}

@@ -1,7 +1,6 @@
 package table
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/dgraph-io/badger/v4"
@@ -32,13 +31,14 @@ type Options struct {
 	Failed func(error)
 }
 
-func (o Options) memTableSize() int64 { return cmp.Or(o.MemTableSize, 16<<20) }
-
 // badgerOptions returns the options of badger. They were chosen by measurements: no compression
 // (reads are 1.3 times as fast, and blocks come directly from the page cache, so there is no block
 // cache), few and small memtables to save memory, and a check of the block's checksum on every read.
 func badgerOptions(dir string, o Options) badger.Options {
-	size := o.memTableSize()
+	size := o.MemTableSize
+	if size == 0 {
+		size = 16 << 20
+	}
 	options := badger.DefaultOptions(dir)
 	if o.CompactEarly {
 		options.NumLevelZeroTables = 1

@@ -75,7 +75,10 @@ func (db *DB) Barrier() (index, term uint64, err error) {
 	}
 
 	// Read the position before syncing, so that the sync covers every row up to it.
-	applied, durable, lastWrite := db.progress()
+	db.mu.Lock()
+	applied, durable, lastWrite := db.applied, db.durable, db.lastWrite
+	db.syncing = applied.index
+	db.mu.Unlock()
 	if applied == durable {
 		return applied.index, applied.term, nil
 	}
@@ -90,14 +93,6 @@ func (db *DB) Barrier() (index, term uint64, err error) {
 	db.durable = applied
 	db.discard() // lets compactions drop the versions that only the previous checkpoint needed
 	return applied.index, applied.term, nil
-}
-
-// progress returns the raft positions of the last commit and of the last durable commit. lastWrite is the background
-// write of the last commit, or nil if badger has all its rows already.
-func (db *DB) progress() (applied, durable position, lastWrite *pendingWrite) {
-	db.mu.Lock()
-	defer db.mu.Unlock()
-	return db.applied, db.durable, db.lastWrite
 }
 
 // advanceCheckpoint makes all commits up to the raft position target durable, and only then records target in the

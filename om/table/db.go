@@ -4,8 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/maphash"
+	"maps"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -47,8 +48,7 @@ type DB struct {
 	verifyPostponed bool // Open has left the blocks of the tables to Verify
 	failure         failure
 
-	writer     sync.Mutex // held by the Update transaction; guards the next three
-	rewrites   rewrites
+	writer     sync.Mutex     // held by the Update transaction; guards the next two
 	sum        Sum            // of the last commit
 	resultSums map[string]Sum // of recent rows of Results, see sumAfterWrites
 
@@ -59,6 +59,7 @@ type DB struct {
 	mu        sync.Mutex // guards the rest
 	applied   position
 	durable   position
+	syncing   uint64         // the index of the last Barrier, which may be on the disk before it succeeds, or if it fails
 	views     map[uint64]int // open views by index
 	lastWrite *pendingWrite  // the commit at applied, until badger has all its rows
 }
@@ -82,7 +83,6 @@ func Open(dir string, options Options) (*DB, error) {
 	}
 
 	db := newDB(dir, checkpoint, options.ReadOnly)
-	db.rewrites = rewrites{limit: options.memTableSize() / 2, seed: maphash.MakeSeed()}
 	if err := db.openFiles(options); err != nil {
 		return nil, openError(dir, err)
 	}
@@ -253,6 +253,13 @@ func (db *DB) discard() {
 		low = min(low, at)
 	}
 	db.badger.SetDiscardTs(low)
+}
+
+// readIndexes returns the indexes whose rows a compaction must keep, also above the discard timestamp.
+func (db *DB) readIndexes() []uint64 {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	return slices.AppendSeq([]uint64{db.durable.index, db.syncing, db.applied.index}, maps.Keys(db.views))
 }
 
 // encodeApplied returns the value of the applied row.

@@ -14,10 +14,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 )
 
-// patchedOptions is badger.Options with the method that patches/badger.patch adds. Programs that import this module get
+// patchedOptions is badger.Options with the methods that patches/badger.patch adds. Programs that import this module get
 // the original badger, so this package must compile with both.
 type patchedOptions interface {
 	WithOnFailure(func(error)) badger.Options
+	WithReadTimestamps(func() []uint64) badger.Options
 }
 
 // Patched reports whether this program was built with our patch of badger. Without the patch, a damaged block or a
@@ -43,9 +44,10 @@ type failure struct {
 // openBadger opens badger, configured to cope with a full disk and to report its failures to db.
 func (db *DB) openBadger(options Options) error {
 	config := db.withFullDiskHandling(badgerOptions(db.dir, options))
-	// Only our patched badger has WithOnFailure. Programs that import this module get the original.
+	// Only our patched badger has these options. Programs that import this module get the original.
 	if patched, ok := any(config).(patchedOptions); ok {
 		config = patched.WithOnFailure(db.onBadgerFailure)
+		config = any(config).(patchedOptions).WithReadTimestamps(db.readIndexes)
 	}
 
 	// Opening writes files, which fails on a full disk. ballast.Retry then gives up some reserved space and tries

@@ -231,7 +231,7 @@ func failedCompaction(t *testing.T, dir string, harm func()) {
 	old := db.Files()
 	harm()
 	for i := range uint64(12) { // more than one memtable
-		set(t, db, 1000+i, fmt.Sprint("fill", i), strings.Repeat("f", 100_000))
+		set(t, db, 1000+i, "fill", strings.Repeat("f", 100_000))
 	}
 	time.Sleep(time.Minute) // of the simulated clock
 	view := db.View()

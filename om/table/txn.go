@@ -166,13 +166,7 @@ func (t *Txn) Commit(index, term uint64) error {
 	applied := position{index, term}
 	t.buffer.writes[string(appliedRowKey)] = encodeApplied(applied, checksum)
 	t.db.sum = checksum
-	_, durable, _ := t.db.progress()
-	needsCheckpoint := t.db.rewrites.add(t.buffer.writes, durable)
 	t.db.publish(t.buffer, applied)
-	if needsCheckpoint {
-		// The commit has succeeded either way. After a failure, the next Barrier reports it.
-		_, _, _ = t.db.Barrier()
-	}
 	return nil
 }
 

@@ -30,7 +30,9 @@ func (db *DB) VerifyStart() error {
 	defer db.barrier.Unlock()
 
 	// The last commit is written in the background, and must be in the files before they are checked.
-	applied, durable, lastWrite := db.progress()
+	db.mu.Lock()
+	applied, durable, lastWrite := db.applied, db.durable, db.lastWrite
+	db.mu.Unlock()
 	if err := lastWrite.wait(); err != nil {
 		return err
 	}

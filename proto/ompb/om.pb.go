@@ -9529,7 +9529,7 @@ type SetKeyTags struct {
 	Tags          map[string]string      `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	ExpectedOwner string                 `protobuf:"bytes,4,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
 	VersionId     string                 `protobuf:"bytes,5,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
-	IfGeneration  uint64                 `protobuf:"varint,6,opt,name=if_generation,json=ifGeneration,proto3" json:"if_generation,omitempty"` // as in Condition
+	IfGeneration  uint64                 `protobuf:"varint,6,opt,name=if_generation,json=ifGeneration,proto3" json:"if_generation,omitempty"` // as in Condition; only logged requests below level 4 have it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9613,7 +9613,7 @@ type SetKeyACL struct {
 	VersionId     string                 `protobuf:"bytes,3,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
 	Acl           *ACL                   `protobuf:"bytes,4,opt,name=acl,proto3" json:"acl,omitempty"`
 	ExpectedOwner string                 `protobuf:"bytes,5,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
-	IfGeneration  uint64                 `protobuf:"varint,6,opt,name=if_generation,json=ifGeneration,proto3" json:"if_generation,omitempty"` // as in Condition
+	IfGeneration  uint64                 `protobuf:"varint,6,opt,name=if_generation,json=ifGeneration,proto3" json:"if_generation,omitempty"` // as in Condition; only logged requests below level 4 have it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

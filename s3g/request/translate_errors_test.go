@@ -19,3 +19,10 @@ func TestMissingDatanodesAreKnownByTheReason(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalOfALowLevelKeepsItsRemedy(t *testing.T) {
+	err := ozerr.Because(ozerr.NotFinalized, ozerr.New(ozerr.Unavailable, "run finalize"))
+	if got := Translate(&Request{}, err).Message; got != "run finalize" {
+		t.Errorf("got %q, want the remedy", got)
+	}
+}

@@ -40,7 +40,7 @@ func (s state) hasForkedFrom(found label) bool {
 		return false
 	}
 	if found.Stamp == "" {
-		return false // earlier releases wrote no stamps
+		return false // a stored label may have no stamp
 	}
 	for _, own := range s.ancestry() { // s and its recent predecessors
 		hasOtherStamp := own.Stamp != "" && own.Stamp != found.Stamp

@@ -15,8 +15,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-var errLevelTooLow = ozerr.New(ozerr.Unavailable, "the cluster's feature level is below %d: "+
-	"run `ozone admin om finalize` with the program of the previous release", ompb.LowestServedLevel)
+var errLevelTooLow = ozerr.Because(ozerr.NotFinalized, ozerr.New(ozerr.Unavailable,
+	"the cluster's feature level is too low: run `ozone admin om finalize` with the program of the previous release"))
 
 // Submit sends req to the leader and returns its response. If the connection is lost, or the om is down, slow or not
 // the leader, Submit retries with back-off until ctx ends. A ctx without a deadline is limited to Options.Budget.
