@@ -33,31 +33,16 @@ func (s *Server) checkSpace(req *ompb.Request) error {
 	isCritical := !s.space.allows(diskspace.Deletion)
 
 	// An attacker may have filled the disk. It must remain possible to repair the damage, and to lock the attacker out.
-	if s.mayUseReserveAfterAttack(req, isCritical) || s.takesRightsAway(req) {
+	mayReleaseLocks := req.GetReplaceLocks() != nil && s.space.allows(diskspace.LockRelease)
+	mayRestore := restoresOrProtectsObjects(req) && !isCritical
+	if mayReleaseLocks || mayRestore || s.takesRightsAway(req) {
 		return nil
 	}
-	return s.refuseGrowth(req, isCritical)
-}
 
-// mayUseReserveAfterAttack reports whether a request repairs the damage of an attack, and enough of the disk's reserve
-// is left for that kind of repair. isCritical says that the reserve is nearly used up.
-func (s *Server) mayUseReserveAfterAttack(req *ompb.Request, isCritical bool) bool {
-	if req.GetReplaceLocks() != nil { // releases the object locks that an attacker has set
-		return s.space.allows(diskspace.LockRelease)
-	}
-	return restoresOrProtectsObjects(req) && !isCritical
-}
-
-// refuseGrowth returns the error for a full disk if a request would make the metadata grow. The caller has found that
-// the disk is down to its reserve. isCritical says that the reserve is nearly used up too. Almost every change then
-// counts as growth, because it adds an entry to the raft log.
-func (s *Server) refuseGrowth(req *ompb.Request, isCritical bool) error {
-	grows := false
-	err := s.node.View(func(tx *table.Txn) error {
+	grows, err := s.node.Read(func(tx *table.Txn) bool {
 		// In a bucket with an undo window, even a deletion adds rows, because the deleted version is kept. That
 		// protection is never waived, or an attacker could turn it off by filling the disk.
-		grows = countsAsGrowth(tx, req, isCritical) || state.AddsToUndoWindow(tx, req)
-		return tx.Err()
+		return countsAsGrowth(tx, req, isCritical) || state.AddsToUndoWindow(tx, req)
 	})
 	if err != nil || !grows {
 		return err
@@ -103,9 +88,10 @@ func countsAsGrowth(tx *table.Txn, req *ompb.Request, isCritical bool) bool {
 	if growsTables || changesOnlyRights {
 		return true
 	}
-	// Dropping past versions stays allowed, because that is how an administrator frees space.
-	writesToLog := req.Operation().GetKind() == ompb.Operation_CHANGE
-	return writesToLog && !freesHistory(req)
+	// Dropping past versions is how an administrator frees space, and cannot come through S3 in secure mode.
+	deletion := req.GetDeleteSnapshot()
+	freesHistory := req.GetPurgeHistory() != nil || (deletion != nil && !deletion.ProtectHistory)
+	return req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory
 }
 
 // rewritesVersions reports whether a request writes a whole page of versions again.
@@ -158,12 +144,4 @@ func (s *Server) checkSpaceForFork(fork *ompb.ForkBucket) error {
 		return ozerr.New(ozerr.DiskFull, "the metadata disk has no space for the keys of another fork of this bucket")
 	}
 	return nil
-}
-
-// freesHistory reports whether a change drops past versions, and cannot come through S3 in secure mode.
-func freesHistory(req *ompb.Request) bool {
-	if deletion := req.GetDeleteSnapshot(); deletion != nil {
-		return !deletion.ProtectHistory
-	}
-	return req.GetPurgeHistory() != nil
 }

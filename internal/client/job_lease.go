@@ -58,15 +58,16 @@ func (c *Client) RunWithLease(ctx context.Context, job string, report func() Job
 		return err
 	}
 
-	workCtx := lease.newWorkContext(ctx)
+	lease.Context, lease.cancel = context.WithCancelCause(ctx)
 	// Keep renewing until work has returned, even if ctx is canceled earlier.
 	stopRenewing := ticks.Go(context.WithoutCancel(ctx), func(ctx context.Context) {
 		lease.renew(ctx, period/jobRenewals)
 	})
-	err = work(workCtx)
+	err = work(lease) // as a context, the lease also ends when it expires
 	stopRenewing()
 
-	if wasLost := lease.endWorkContext(); wasLost {
+	lease.cancel(nil) // keeps an earlier cause
+	if errors.Is(context.Cause(lease.Context), ErrJobLeaseLost) {
 		return ErrJobLeaseLost
 	}
 	lease.release(ctx)
@@ -81,18 +82,6 @@ type jobLease struct {
 	job, holder string
 	report      func() JobReport
 	until       atomic.Pointer[time.Time] // when the work must stop
-}
-
-// newWorkContext returns a context that ends when parent ends or the lease is lost.
-func (l *jobLease) newWorkContext(parent context.Context) context.Context {
-	l.Context, l.cancel = context.WithCancelCause(parent)
-	return l // wraps l.Context, with an Err method that also checks the lease's expiry
-}
-
-// endWorkContext cancels the context of the work. It reports whether the loss of the lease had canceled it already.
-func (l *jobLease) endWorkContext() (wasLost bool) {
-	l.cancel(nil) // keeps an earlier cause
-	return errors.Is(context.Cause(l.Context), ErrJobLeaseLost)
 }
 
 // Err implements context.Context. It checks the clock itself, so that even a process that was frozen notices at once

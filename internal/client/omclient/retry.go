@@ -55,14 +55,17 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		if ctx.Err() != nil { // this attempt was cut short, so prefer the error of an earlier attempt
 			return nil, giveUp(ctx, cmp.Or(errToReport, err))
 		}
-		errToReport = moreInformative(errToReport, err)
+		// NotLeader is the answer of a running om, which says more than a later failure to reach another om.
+		if !errors.Is(errToReport, ozerr.NotLeader) || errors.Is(err, ozerr.NotLeader) {
+			errToReport = err
+		}
 
 		next, isHintedLeader := c.retryTarget(ctx, target, err, began)
 		target = next
 		if isHintedLeader && attempt == 1 {
 			continue // the first redirect to the leader needs no back-off
 		}
-		if !ticks.Sleep(ctx, withJitter(backoff.Next())) {
+		if half := backoff.Next() / 2; !ticks.Sleep(ctx, half+rand.N(half+1)) {
 			return nil, giveUp(ctx, errToReport)
 		}
 	}
@@ -84,21 +87,6 @@ func (c *Client) retryTarget(ctx context.Context, failed *OM, err error,
 		return leader, true
 	}
 	return c.next(failed), false
-}
-
-// moreInformative chooses which of two errors of a request to report. That is normally the later error. But NotLeader
-// is the answer of a running om, which says more than a later failure to reach another om. earlier may be nil.
-func moreInformative(earlier, later error) error {
-	if errors.Is(earlier, ozerr.NotLeader) && !errors.Is(later, ozerr.NotLeader) {
-		return earlier
-	}
-	return later
-}
-
-// withJitter returns a random duration between delay/2 and delay.
-func withJitter(delay time.Duration) time.Duration {
-	half := delay / 2
-	return half + rand.N(half+1)
 }
 
 // retryPolicy decides which failed attempts of one request are retried.

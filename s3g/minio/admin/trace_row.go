@@ -35,11 +35,6 @@ type traceRow struct {
 	Resource string `json:"resource,omitempty"`
 }
 
-// hidesCause reports whether the message that a client gets with this status is always the same.
-func hidesCause(status int) bool {
-	return status == http.StatusInternalServerError || status == http.StatusServiceUnavailable
-}
-
 // hasFailed reports whether a request has failed, perhaps after it has sent the status of a success.
 func hasFailed(o *request.Outcome) bool {
 	if o.Status >= http.StatusMultipleChoices {
@@ -93,8 +88,8 @@ func summarize(o *request.Outcome, secure bool) traceRow {
 		s.Reason = "The secret key is wrong, or the host, path or headers were changed after the request was signed."
 	case o.ErrorHasField("Expires"):
 		s.Reason = "The presigned link has expired."
-	case o.IsErrorOfStore() && !hidesCause(o.Status):
-		s.Reason = o.Message()
+	case o.IsErrorOfStore() && o.Status != http.StatusInternalServerError && o.Status != http.StatusServiceUnavailable:
+		s.Reason = o.Message() // with those two, the client's message is always the same
 	default:
 		s.Reason = o.Reason()
 	}
