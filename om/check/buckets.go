@@ -212,7 +212,7 @@ func lacksEarlierValue(change *ompb.SettingChange, bucketID uint64, setting stri
 	case setting == "creation":
 		return false // nothing precedes the creation of a bucket
 	case strings.HasPrefix(setting, "revoked "):
-		return false // a leftover of a logged revocation (see ompb/retired.go), which nothing uses and which stays until it expires
+		return false // a leftover of a revocation by rc.2, which nothing uses and which stays until it expires
 	case bucketID == 0 && change.Iam != nil:
 		return false // users and policies belong to no bucket, and have their earlier value in change.Iam
 	}

@@ -59,7 +59,7 @@ type DB struct {
 	mu        sync.Mutex // guards the rest
 	applied   position
 	durable   position
-	syncing   uint64         // the index of the last Barrier, which may be on the disk before it succeeds, or if it fails
+	syncing   uint64         // of the last Barrier, which may reach the disk before it returns, even if it fails
 	views     map[uint64]int // open views by index
 	lastWrite *pendingWrite  // the commit at applied, until badger has all its rows
 }
@@ -255,7 +255,8 @@ func (db *DB) discard() {
 	db.badger.SetDiscardTs(low)
 }
 
-// readIndexes returns the indexes whose rows a compaction must keep, also above the discard timestamp.
+// readIndexes returns the indexes whose rows a compaction must keep, also above the discard timestamp. badger gets
+// a commit only after it counts as applied, so any later rows are from before a crash, and the replay rewrites them.
 func (db *DB) readIndexes() []uint64 {
 	db.mu.Lock()
 	defer db.mu.Unlock()

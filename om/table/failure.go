@@ -14,8 +14,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 )
 
-// patchedOptions is badger.Options with the methods that patches/badger.patch adds. Programs that import this module get
-// the original badger, so this package must compile with both.
+// patchedOptions is badger.Options with the methods that patches/badger.patch adds. Programs that import this module
+// get the original badger, so this package must compile with both.
 type patchedOptions interface {
 	WithOnFailure(func(error)) badger.Options
 	WithReadTimestamps(func() []uint64) badger.Options

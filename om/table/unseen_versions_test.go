@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,10 +18,13 @@ import (
 func compactAll(t *testing.T, db *DB) {
 	t.Helper()
 	index, _ := db.Applied()
+	before := db.Files()
 	for i := range uint64(12) { // more than one memtable
 		set(t, db, index+1+i, fmt.Sprint("fill", i), strings.Repeat("f", 100_000))
 	}
-	testenv.Eventually(t, "level 0 is compacted", func() bool { return db.badger.Levels()[0].NumTables == 0 && db.Size() > 0 })
+	testenv.Eventually(t, "level 0 is compacted", func() bool {
+		return !slices.Equal(db.Files(), before) && db.badger.Levels()[0].NumTables == 0
+	})
 }
 
 func openCompactingEarly(t *testing.T, dir string) *DB {
@@ -151,6 +155,27 @@ func TestViewsAndCrashesSurviveCompactions(t *testing.T) {
 		check("a view", view)
 	}
 	closed(t, db)
+}
+
+func TestCheckpointOfTheLastRunKeepsItsVersions(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
+	dir := t.TempDir()
+	db := openCompactingEarly(t, dir)
+	set(t, db, 1, "row", "durable")
+	closed(t, db)
+
+	db = openCompactingEarly(t, dir)
+	set(t, db, 2, "row", "later")
+	compactAll(t, db)
+	if err := abandon(db); err != nil {
+		t.Fatal(err)
+	}
+
+	db = open(t, dir)
+	defer closed(t, db)
+	if got := all(db)["row"]; got != "durable" {
+		t.Errorf("got %q, want the value at the checkpoint", got)
+	}
 }
 
 // After a failed fsync, the next Open may find either checkpoint.
