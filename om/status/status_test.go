@@ -179,11 +179,11 @@ func TestAssess(t *testing.T) {
 		"recovered before": {func(f *Facts) { f.Recovered = now.Add(-48 * time.Hour) }, "", "", false},
 		"lost secrets":     {func(f *Facts) { f.Unreadable = []string{"alice"} }, "1 access key without a usable secret", "alice", false},
 		"expiring certificate": {func(f *Facts) {
-			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "certificates-expiring", Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{"s3g1"}}}
+			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "certificates-expiring", Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{"s3g1"}, Count: 1}}
 		}, "TLS certificates expire soon", "s3g1", false},
 		"two gateways with one problem": {func(f *Facts) {
 			for _, gateway := range []string{"s3g1", "s3g2"} {
-				f.Reported = append(f.Reported, &ompb.Problem{Severity: ompb.Problem_WARNING, Kind: "certificates-expiring", Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{gateway}})
+				f.Reported = append(f.Reported, &ompb.Problem{Severity: ompb.Problem_WARNING, Kind: "certificates-expiring", Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{gateway}, Count: 1})
 			}
 		}, "TLS certificates expire soon", "s3g1\ns3g2", false},
 		"disk that hangs": {func(f *Facts) {
@@ -192,7 +192,7 @@ func TestAssess(t *testing.T) {
 		"lost disk": {func(f *Facts) {
 			f.Datanodes[0].Disks = append(f.Datanodes[0].Disks, &dnpb.Disk{Path: "/d2", Reason: "no such file or directory"})
 			f.Datanodes[0].Disks[0].Failed, f.OMs[1].Reachable, f.IsMultiDiskServer = true, false, true
-			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "disks-lost", Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}}}
+			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "disks-lost", Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}, Count: 1}}
 		}, "1 disk lost", "/disk2", false},
 		"space for two copies": {func(f *Facts) { f.OutOfService["1"], f.OutOfService["2"] = true, true }, "New objects get too few copies", "", false},
 		"nowhere to write": {func(f *Facts) {
