@@ -36,7 +36,7 @@ const (
 	demoKey = "demo:YSBwdWJsaWMga2V5LCBmb3IgZGVtbyB1c2Ugb25seS4="
 )
 
-// goldenLayout is a kind of store: `ozone server` with its sse.key, or separate servers with demoKey.
+// goldenLayout is a kind of store: `ozone server` with its sse.key, or separate servers with sseKeys.
 type goldenLayout struct {
 	folders        string // of `ozone server`
 	oms, datanodes int    // of separate servers, see harness.Options
@@ -50,6 +50,14 @@ var goldenLayouts = map[string]goldenLayout{
 	"four-disks": {folders: "disk{1...4}"},
 	"three-oms":  {oms: 3, datanodes: 3},
 	"compose":    {datanodes: 1, openMode: true},
+}
+
+// sseKeys returns the setting with the keys of separate servers. Secure mode only decrypts with demoKey.
+func (l goldenLayout) sseKeys() string {
+	if l.openMode {
+		return "ozone.s3g.sse.keys=" + demoKey
+	}
+	return "ozone.s3g.sse.keys=k1:" + strings.Repeat("k", 43) + "=," + demoKey
 }
 
 // goldenStore is a store in a folder of an archive. Its S3 requests are signed by the IAM user "app".
@@ -114,7 +122,7 @@ func (s *goldenStore) start(layout goldenLayout, settings ...string) {
 	} else {
 		o.Kind, o.Dir, o.OMs, o.Datanodes = harness.Separate, s.dir, layout.oms, layout.datanodes
 		s.keys = s.dir
-		settings = append(settings, "ozone.s3g.sse.keys="+demoKey)
+		settings = append(settings, layout.sseKeys())
 		if !s.openMode {
 			settings = append(settings, "ozone.admin.key.file="+s.keys+"/admin.key",
 				"ozone.om.s3.secret.key="+strings.Repeat("b", 64))

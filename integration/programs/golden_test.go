@@ -109,7 +109,6 @@ var tablesWithoutGoldenRows = map[byte]string{
 	'J': "lists damaged blocks until they are repaired, and a golden store must pass its check",
 	'l': "lists lost blocks, and a golden store must pass its check",
 	'f': "has rows only during the moments in which a fork is being copied",
-	'o': "is new in feature level 6",
 }
 
 // TestGoldenDataHasEveryTable looks at the checkpoints of the archives. Their logs only add to these.

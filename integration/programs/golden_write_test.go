@@ -58,7 +58,7 @@ func (s *goldenStore) write(layout goldenLayout) {
 	s.retireContainer()
 	check(s.T, s.run.Stop())
 
-	sseKeys := "ozone.s3g.sse.keys=" + demoKey
+	sseKeys := layout.sseKeys()
 	if layout.folders != "" {
 		sseKeys = "ozone.s3g.sse.key.file=" + s.keys + "/sse.key"
 		if _, err := os.Stat(s.keys + "/sse.key"); err != nil { // not every release makes a key
