@@ -27,9 +27,7 @@ func startBrowser(t *testing.T) context.Context {
 	t.Helper()
 	testenv.Need(t, "chromium")
 	harness.NeedsStableInterfaces(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	t.Cleanup(cancel)
-	ctx, cancel = chromedp.NewExecAllocator(ctx, append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU,
+	ctx, cancel := chromedp.NewExecAllocator(t.Context(), append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.Flag("host-resolver-rules", "MAP console.test 127.0.0.1"))...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
@@ -56,7 +54,10 @@ const patience = 30 * time.Second
 // Content-Security-Policy.
 func newTab(t *testing.T, browser context.Context) *tab {
 	t.Helper()
-	ctx, cancel := chromedp.NewContext(browser)
+	// The limit against a hang is the tab's, because one browser serves any number of scenarios.
+	ctx, cancel := context.WithTimeout(browser, 5*time.Minute)
+	t.Cleanup(cancel)
+	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
 	check(t, chromedp.Do(ctx, chromedp.EmulateViewport(1400, 900)))
 	check(t, chromedp.Listen(ctx, func(event any) {
