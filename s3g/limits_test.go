@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -44,6 +45,7 @@ func formOf(fields string) step {
 
 // A request at a limit of docs/limits.md passes it. One above gets AWS's code, and a message with the limit.
 func TestLimitsAreNamed(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	url := ozonetest.Start(t, ozonetest.Set("mini.om.notification.targets", "A=minio:file:"+t.TempDir()+"/events")).
 		Endpoint()

@@ -192,6 +192,7 @@ func TestLostKeyIsForgottenWithItsLastObject(t *testing.T) {
 }
 
 func TestStatusReportsALostKeyFile(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "sse.key")
 	if err := sse.CreateKeyFile(file); err != nil {

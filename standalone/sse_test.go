@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
@@ -55,6 +56,7 @@ func TestEncryptionKeySurvives(t *testing.T) {
 }
 
 func TestStoreWithoutEncryptionKey(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for name, o := range map[string]Options{
 		"one folder":      {DataDir: t.TempDir()},

@@ -600,6 +600,7 @@ func TestThirdSiteIsNotUpToDateWithoutReplicas(t *testing.T) {
 }
 
 func TestImportedObjectsAreReplicated(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, versions := range []bool{false, true} {
 		source, here, target := ozone(t).create(versions), ozone(t).create(versions), ozone(t).create(versions)

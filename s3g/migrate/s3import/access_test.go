@@ -144,6 +144,7 @@ func TestPublicBucketStaysPublicExceptForItsPrivateObjects(t *testing.T) {
 }
 
 func TestPolicyDoesNotOpenPrivateCopiesThatAreAlreadyHere(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	s := newForeignStores(t, strings.Replace(publicPolicy, "docs/*", "docs/b", 1))
 	for _, key := range []string{"b", "c"} {

@@ -8,12 +8,14 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 )
 
 func TestBlockOfTheSourceReplacesTheDefaultOfANewBucket(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const unknown = "the source does not implement blocks"
 	for _, c := range []struct {

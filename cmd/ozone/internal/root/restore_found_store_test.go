@@ -26,6 +26,7 @@ func (d *badDay) restartSecure(options ...ozonetest.Option) {
 }
 
 func TestRestoreOfObjectsNeedsNoEndpoint(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	d := newBadDay(t, ozonetest.Secure())
 	d.secrets["alice"] = d.store.Secret(t, "alice")

@@ -254,6 +254,7 @@ func TestRestoredObjectsAreLikeTheOriginals(t *testing.T) {
 }
 
 func TestRestoreReplacesNoObject(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	d := newBadDay(t, ozonetest.Set("mini.s3g.sse.c.over.http", "true"))
 	d.put("/photos", "")
@@ -389,6 +390,7 @@ func completesObject(r *http.Request) bool {
 }
 
 func TestRestoreKeepsWhatIsWrittenMeanwhile(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	d := newBadDay(t)
 	d.put("/photos", "")
@@ -416,6 +418,7 @@ func TestRestoreKeepsWhatIsWrittenMeanwhile(t *testing.T) {
 
 // While versioning is suspended, an upload replaces the version "null", even behind a delete marker.
 func TestRestoreNoticesThatVersioningIsSuspendedMeanwhile(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	d := newBadDay(t)
 	d.put("/photos", "")
@@ -447,6 +450,7 @@ func TestRestoreNoticesThatVersioningIsSuspendedMeanwhile(t *testing.T) {
 
 // The owner suspends versioning after the restore has looked, just before its last request about the object.
 func TestRestoreKeepsTheNullVersionIfVersioningIsSuspendedDuringTheUpload(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, inParts := range []bool{false, true} {
 		d := newBadDay(t)
@@ -644,6 +648,7 @@ func TestRestoreOfObjectsCopiesNoSetting(t *testing.T) {
 
 // Nobody looks for the keys of a new bucket first, and yet an object that a client writes there meanwhile stays.
 func TestRestoreIntoANewBucketOnlyUploads(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	d := newBadDay(t)
 	d.put("/photos", "")

@@ -82,6 +82,7 @@ func TestRevokePrintsNoValueThatTheAWSCLIExpands(t *testing.T) {
 }
 
 func TestRepeatedRevokeIgnoresThePrintedRepairs(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	a.need(a.mc(a.root, "admin user svcacct add store bob --access-key lim --secret-key limited-secret"))
@@ -155,6 +156,7 @@ func TestRevokeNamesThePublicBucketsInWhichTheKeyHasWritten(t *testing.T) {
 }
 
 func TestRestoredTrustPolicyAdmitsNoNamesake(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	trustGuest := func(s signer) {

@@ -299,6 +299,7 @@ func TestWritesOfMinIOAreNoticed(t *testing.T) {
 }
 
 func TestOutdatedConversionIsNotServed(t *testing.T) {
+	testenv.Medium(t)
 	v := newVolume(t, miniovolume.Newer)
 	comparisons := 0
 	v.onOutput = func(line string) { comparisons += strings.Count(line, "Comparing") }
